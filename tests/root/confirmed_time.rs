@@ -75,6 +75,15 @@ async fn a_fast_clock_deletes_nothing_unless_the_owner_names_its_date() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_deletes_nothing_after_a_jump_without_a_flag() {
+    let mut team = Team::start(nodes(1, "+0"), "30d", "7d").await;
+    team.restart(1, "+300d").await;
+    team.sign_in().await;
+    assert!(team.cli.expect(2, &["cluster", "confirm-time"]).contains("--date DATE"));
+    team.assert_keeps(&["before"], 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_part_time_host_counts_only_the_downtime_that_it_trusts() {
     let cluster = nodes(1, "+0");
     cluster.configure("[timing]\ntrusted_downtime = '4d'");

@@ -70,7 +70,9 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
             return Err(ClientError::usage("the date was not confirmed; nothing was done"));
         }
     } else {
-        let check = |it| check_unattended(app, it, cluster_time.as_deref());
+        // A single node's time follows its clock, so only the gap shows that the two have differed.
+        let trusted = cluster_time.as_deref().filter(|_| !status.nodes.iter().any(has_clock_gap));
+        let check = |it| check_unattended(app, it, trusted);
         previews.iter().flatten().try_for_each(check)?;
     }
     for (client, preview) in clients.iter().zip(previews) {
@@ -127,7 +129,7 @@ fn check_date(app: &App, preview: Option<&TimeToConfirm>, date: Date) -> Result<
     ))
 }
 
-/// Refuses to delete anything by a date that is not the cluster's time, which the status shows.
+/// Refuses to delete anything by a date that is not the cluster's trusted time.
 fn check_unattended(
     app: &App,
     preview: &TimeToConfirm,
@@ -142,7 +144,7 @@ fn check_unattended(
     app.output.note(&describe(app, Some(preview)));
     Err(ClientError::usage_hint(
         format!(
-            "the clock of node {} differs from the cluster's time; nothing was done",
+            "the clock of node {} has jumped, or differs from the cluster's time; nothing was done",
             preview.node
         ),
         "add --date DATE with today's date, as YYYY-MM-DD",

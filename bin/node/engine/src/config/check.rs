@@ -132,7 +132,8 @@ pub(super) fn files_present(
     if !config.node.data_dir.is_dir() {
         let problem = format!("there is no directory {}", config.node.data_dir.display());
         let allowed = format!(
-            "the data directory created by `{PROGRAM} init` or `{PROGRAM} certs issue`. If its disk is not mounted, mount it; if its data is lost, create it empty and start the node, whose log then names the next steps"
+            "the data directory created by `{PROGRAM} init` or `{PROGRAM} certs issue`. If its disk is not \
+             mounted, mount it; if its data is lost, create it empty and start the node, whose log then names the next steps"
         );
         return Err(source.at(&raw.node.data_dir, "node.data_dir", problem, &allowed));
     }

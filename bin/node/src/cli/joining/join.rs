@@ -49,7 +49,8 @@ const USED_TOKEN: &str = "used-token";
 /// `node join`
 #[derive(Args, Clone, Debug)]
 #[command(after_help = format!("The token is read from standard input, because other users can see a command's arguments. With \
-    --dir, the node runs in the foreground. Without a token, it starts the node that the host has. After an interruption, repeat `invite` and `join`.\n\n\
+    --dir, the node runs in the foreground. Without a token, it starts the node that the host has. After an \
+    interruption, repeat `invite` and `join`.\n\n\
     If the host has a stopped node of the cluster, a new token readmits it: its data directory is renamed, and it copies \
     the data again.\n\n\
     Examples:\n  sudo {PROGRAM} join\n  {PROGRAM} join --dir team\n\nExit codes: 0 success, 1 failure, 2 invalid token or an \
