@@ -93,9 +93,9 @@ pub enum CheckError {
     )]
     Lossy,
     #[error(
-        "the state differs from that of most voters, so this node may serve wrong data. A damaged state is rebuilt \
-         automatically. If this lasts, run the same version on all nodes; if it still lasts, report this bug, keep a copy \
-         of this node's data directory, and replace it like a lost disk"
+        "the state differs from that of most voters. Damage since the last checkpoint is rebuilt automatically. If this \
+         lasts, run the same version on all nodes; if it still lasts, report this bug, keep a copy of the affected node's \
+         data directory, and replace it like a lost disk"
     )]
     Outvoted,
     #[error(

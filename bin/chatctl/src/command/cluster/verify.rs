@@ -241,7 +241,8 @@ fn check_result(
                 many => format!("at index {index} the states of {} differ", nodes(many)),
             },
             hint: Some(
-                "stop the affected nodes and check their logs with `node wal verify DATA_DIR`"
+                "restart the affected nodes, which rebuilds a damaged state; if they still differ, stop them and check \
+                 their logs with `node wal verify DATA_DIR`"
                     .to_owned(),
             ),
         });

@@ -12,6 +12,7 @@ use std::{
 use chat::{Body, FileView, MessageMeta};
 use engine::{
     clock::utc::rfc3339, config::Config, durable_fs, durable_fs::Access, fold::command_of,
+    program_name::PROGRAM,
 };
 use replicated_log::datadir::{fork_marker, fork_marker::ForkMarker};
 use serde::Serialize;
@@ -83,10 +84,18 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
 /// Runs `node clear-fork`, and returns its report.
 pub(crate) fn clear_fork(args: &ClearForkArgs) -> Result<String, NodeError> {
     let config = Config::load(&args.config)?;
-    marker(&config)?;
+    let ForkMarker { peer, rolled_back, .. } = marker(&config)?;
     durable_fs::remove_file(&fork_marker::path(&config.node.data_dir))?;
+    let loss = if rolled_back {
+        format!(
+            "This directory is an older copy, and node {peer} has newer messages. Starting it alone gives those up; \
+             to keep them, run `{PROGRAM} recover` on that node instead.\n"
+        )
+    } else {
+        String::new()
+    };
     Ok(format!(
-        "node {} can start again. Stop the nodes of the other history first, or it will stop again.\n",
+        "{loss}node {} can start again. Stop the nodes of the other history first, or it will stop again.\n",
         config.node.id
     ))
 }
