@@ -7,8 +7,8 @@ use std::{
 };
 
 use replicated_log::{
-    Change, Consistency, ErrorKind, NodeId, Pace, ReadError, Stopped, Submitted, backup_directory,
-    restore_cluster,
+    Change, Consistency, ErrorKind, NodeId, Pace, ReadError, Setting, Stopped, Submitted,
+    backup_directory, restore_cluster,
 };
 use tokio::time::timeout;
 
@@ -37,10 +37,29 @@ async fn open_all(directories: &[PathBuf]) -> Vec<Log> {
     logs
 }
 
-/// Returns the rows of a node that has caught up.
-async fn rows(log: &Log) -> Vec<u8> {
+/// Returns the rows of a node once it has caught up, or the reason why it has stopped.
+async fn try_rows(log: &Log) -> Result<Vec<u8>, Stopped> {
     let read = async || log.read(Consistency::Linearizable).await.ok().map(|it| it.rows.clone());
-    until("a read", read).await
+    tokio::select! {
+        rows = until("a read", read) => Ok(rows),
+        stopped = log.stopped() => Err(stopped),
+    }
+}
+
+async fn rows(log: &Log) -> Vec<u8> {
+    try_rows(log).await.unwrap()
+}
+
+/// Opens a node that is far behind. It copies the state again if the others have purged more meanwhile.
+async fn open_behind(directory: &Path) -> Log {
+    stops_to_open_again(&open(directory).await).await;
+    loop {
+        let log = open(directory).await;
+        match try_rows(&log).await {
+            Ok(_) => return log,
+            Err(stopped) => assert!(matches!(stopped, Stopped::Transferred), "{stopped:?}"),
+        }
+    }
 }
 
 /// Appends one checkpoint entry. After more, the others could purge what a node needs when it returns.
@@ -95,9 +114,7 @@ async fn a_damaged_row_is_healed_and_reaches_no_other_node() {
         compact(&Vec::from_iter(&logs)).await;
         for directory in &nodes[running..] {
             compact(&[&logs[1], &logs[0]]).await;
-            let behind: Log = open(directory).await;
-            stops_to_open_again(&behind).await;
-            logs.push(open(directory).await);
+            logs.push(open_behind(directory).await);
         }
         for (log, directory) in logs.iter().zip(&nodes) {
             assert_eq!(rows(log).await, b"a");
@@ -188,6 +205,30 @@ async fn two_nodes_that_differ_install_nothing_even_after_a_restart_alone() {
         assert_eq!(rows(log).await, b"a");
     }
     close_all(logs).await;
+}
+
+#[tokio::test]
+async fn the_last_voter_does_not_end_its_own_dispute() {
+    let (_root, nodes, _) = cluster(2);
+    let _bug = fault(&nodes[1], "odd");
+    let logs = open_all(&nodes).await;
+    commit(&logs[0], b"a").await;
+    let shrink = Change::Set(Setting::AutoShrink(true));
+    until("the setting", async || logs[0].change(shrink.clone(), PATIENCE).await.ok()).await;
+    checkpoint(&logs).await;
+    until("the dispute", async || nodes[1].join("DISPUTED").exists().then_some(())).await;
+    logs[0].leave(PATIENCE).await;
+    until("a sole voter", async || (logs[1].status().voters == [NodeId(2)]).then_some(())).await;
+    logs[1].close().await;
+
+    // A restart ends the backoff, so the node tries its checkpoints again.
+    let log: Log = open(&nodes[1]).await;
+    checkpoint(std::slice::from_ref(&log)).await;
+    until("the archiver", async || (!log.internals().history.activity().is_busy).then_some(()))
+        .await;
+    assert!(log.status().checkpoint_warning.is_some());
+    log.close().await;
+    assert_eq!(count_files(&nodes[1], "checkpoint-"), 0);
 }
 
 #[tokio::test]

@@ -77,7 +77,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: None,
         name: "sole-voter-ends-dispute",
         removed: "continuing a dispute while the other members are down",
-        caught: Disputes(2_000),
+        caught: Library("the_last_voter_does_not_end_its_own_dispute"),
         changes: &[(RUNTIME, "let is_single_node = «self.view.config.is_single_node()»", "true")],
     },
     Mutant {
