@@ -34,7 +34,7 @@ use wal::Io;
 use self::marker::Marker;
 pub(crate) use self::{
     encoding::Digest,
-    findings::Findings,
+    findings::{Findings, Outvoted},
     marker::MarkerFile,
     replay::{Replay, Replayed},
 };

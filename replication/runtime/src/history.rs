@@ -15,7 +15,9 @@ use wal::{CheckpointId, CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 use crate::{
     CheckpointFailure, Sink, StateMachine, Times,
     applier::CheckpointUrgency,
-    check::{CheckError, Encoding, Findings, ReadCheckpoint, Replay, Replayed, difference},
+    check::{
+        CheckError, Encoding, Findings, Outvoted, ReadCheckpoint, Replay, Replayed, difference,
+    },
     database::{Databases, Origin, Scratch},
     peers::{
         checksums::Tally,
@@ -228,13 +230,19 @@ impl History {
     }
 
     /// Compares the checkpoints with the voters'. `last` is the last checkpoint entry, once the node has caught up.
-    pub(crate) fn compare_checkpoints(&self, last: Option<u64>, tally: impl Fn(u64, u32) -> Tally) {
+    pub(crate) fn compare_checkpoints(
+        &self,
+        last: Option<u64>,
+        tally: impl Fn(u64, u32) -> Tally,
+    ) -> Outvoted {
         let mut queue = self.queue();
         last.into_iter().for_each(|last| queue.findings.on_caught_up(last));
-        if queue.findings.compare(tally) {
-            drop(queue);
+        let (has_news, outvoted) = (queue.findings.compare(tally), queue.findings.outvoted());
+        drop(queue);
+        if has_news {
             self.change(|_| {});
         }
+        outvoted
     }
 
     /// Requests a checkpoint after this one if it would be canonical, so that each node replays its log.

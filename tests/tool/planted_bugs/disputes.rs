@@ -78,7 +78,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "sole-voter-ends-dispute",
         removed: "continuing a dispute while the other members are down",
         caught: Library("the_last_voter_does_not_end_its_own_dispute"),
-        changes: &[(RUNTIME, "let is_single_node = «self.view.config.is_single_node()»", "true")],
+        changes: &[(RUNTIME, "others.filter(|_| «config.voters.len() == 1»)", "false")],
     },
     Mutant {
         trap: None,
@@ -94,6 +94,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Library(
             "an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_corrected",
         ),
-        changes: &[(RUNTIME, "let yields = «queue.findings.is_outvoted_now()»", "false")],
+        changes: &[(RUNTIME, "let yields = «outvoted == Outvoted::Now»", "false")],
     },
 ];

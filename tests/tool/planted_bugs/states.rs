@@ -82,8 +82,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         ),
         changes: &[(
             RUNTIME,
-            "reports.tally(index, own, «voters», is_single_node)",
-            "&voters[..0]",
+            "let voters = Vec::from_iter(«voters».map(|member| member.node))",
+            "voters.take(0)",
         )],
     },
     Mutant {

@@ -21,7 +21,7 @@ use wal::{IndexSet, Io, UnlistedCheckpoint};
 
 use super::{Step, Work, Worker};
 use crate::{
-    check::{CheckError, MarkerFile, Replay, Replayed},
+    check::{CheckError, MarkerFile, Outvoted, Replay, Replayed},
     error::StateError,
     history::{History, PendingCheckpoint},
     peers::checksums::Agreement,
@@ -110,7 +110,7 @@ impl Worker {
             Some(Replayed::Differs) => true,
             // Without a second computation of its own, the node believes the majority.
             Some(Replayed::NoBase(_) | Replayed::NoEntry(_) | Replayed::Failed(_)) | None => {
-                self.context.history.queue().findings.is_outvoted()
+                self.context.history.queue().findings.outvoted() != Outvoted::No
             }
         };
         let differs = replayed == Some(Replayed::Differs);

@@ -51,6 +51,15 @@ struct Dispute {
     is_outvoted: bool,
 }
 
+/// Whether a majority has had other bytes during the current dispute.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Outvoted {
+    No,
+    Earlier,
+    /// That majority is still connected.
+    Now,
+}
+
 impl Computed {
     fn agreement(&self) -> Agreement {
         self.tally.map_or(Agreement::Unknown, |tally| tally.agreement)
@@ -117,14 +126,18 @@ impl Findings {
         for checkpoint in self.checkpoints.iter_mut().take_while(unconfirmed) {
             checkpoint.tally = Some(tally(checkpoint.index, checkpoint.checksum));
         }
-        if let Some(newest) = self.newest_compared() {
-            self.on_agreement(newest.index, newest.is_canonical, newest.agreement());
+        if let Some(decisive) = self.decisive() {
+            self.on_agreement(decisive.index, decisive.is_canonical, decisive.agreement());
         }
         before != news(self)
     }
 
-    fn newest_compared(&self) -> Option<&Computed> {
-        self.checkpoints.iter().find(|it| it.agreement() != Agreement::Unknown)
+    /// The newest checkpoint that was compared, unless one since the last confirmation was outvoted. If a voter lags,
+    /// a majority has only the older ones.
+    fn decisive(&self) -> Option<&Computed> {
+        let compared = || self.checkpoints.iter().filter(|it| it.agreement() != Agreement::Unknown);
+        let mut open = compared().take_while(|it| it.agreement() != Agreement::Confirmed);
+        open.find(|it| it.agreement() == Agreement::Outvoted).or_else(|| compared().next())
     }
 
     fn on_agreement(&mut self, index: u64, is_canonical: bool, agreement: Agreement) {
@@ -167,15 +180,14 @@ impl Findings {
         self.dispute.is_some()
     }
 
-    /// Whether a majority has had other bytes during this dispute.
-    pub(crate) fn is_outvoted(&self) -> bool {
-        self.dispute.is_some_and(|it| it.is_outvoted)
-    }
-
-    /// Whether that majority is still connected, and can therefore elect a leader without this node.
-    pub(crate) fn is_outvoted_now(&self) -> bool {
-        self.is_outvoted()
-            && self.newest_compared().is_some_and(|it| it.agreement() == Agreement::Outvoted)
+    pub(crate) fn outvoted(&self) -> Outvoted {
+        if !self.dispute.is_some_and(|it| it.is_outvoted) {
+            Outvoted::No
+        } else if self.decisive().is_some_and(|it| it.agreement() == Agreement::Outvoted) {
+            Outvoted::Now
+        } else {
+            Outvoted::Earlier
+        }
     }
 
     pub(crate) const fn is_lossy(&self) -> bool {
@@ -184,17 +196,13 @@ impl Findings {
 
     /// The checkpoint that has shown that the state cannot be relied on, and the reason.
     pub(crate) fn fault(&self) -> Option<(u64, CheckError)> {
-        let outvoted = self.dispute.filter(|it| it.is_outvoted);
+        let outvoted = self.checkpoints.first().filter(|_| self.outvoted() != Outvoted::No);
         let faults = [
             (self.lossy_start, CheckError::Lossy),
             (self.unreproduced, CheckError::Unreproduced),
-            (outvoted.map(|it| self.disputed_index(it)), CheckError::Outvoted),
+            (outvoted.map(|newest| newest.index), CheckError::Outvoted),
         ];
         faults.into_iter().find_map(|(index, error)| Some((index?, error)))
-    }
-
-    fn disputed_index(&self, dispute: Dispute) -> u64 {
-        dispute.index.or_else(|| Some(self.checkpoints.first()?.index)).unwrap_or(0)
     }
 
     pub(crate) fn report(&self) -> ComparisonReport {
@@ -272,11 +280,21 @@ mod tests {
     fn neither_absent_voters_nor_an_older_checkpoint_end_a_dispute() {
         let mut findings = computed(3, true);
         compare(&mut findings, 3, Agreement::Outvoted);
-        assert!(findings.is_outvoted_now());
+        assert_eq!(findings.outvoted(), Outvoted::Now);
         compare(&mut findings, 2, Agreement::Confirmed);
-        assert!(findings.is_outvoted() && !findings.is_outvoted_now());
+        assert_eq!(findings.outvoted(), Outvoted::Earlier);
         compare(&mut findings, 3, Agreement::SingleNode);
         assert!(!findings.is_disputed());
+    }
+
+    #[test]
+    fn a_lagging_voter_outvotes_at_an_older_checkpoint() {
+        let mut findings = computed(3, true);
+        findings.compare(|index, _| Tally {
+            agreement: if index == 3 { Agreement::Split } else { Agreement::Outvoted },
+            awaits_majority: false,
+        });
+        assert_eq!(findings.outvoted(), Outvoted::Now);
     }
 
     #[test]

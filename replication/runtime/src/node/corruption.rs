@@ -4,13 +4,14 @@
 //! - the core learns of corruption found by a reader or the scrub before anything relies on those entries;
 //! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's.
 
-use election::{Index, Micros, NodeId};
+use election::{Index, Micros};
 use replication::{Input, LostRange, Status};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{Host, Node};
 use crate::{
-    boot::Shared, clock::ClockGap, error::CoreError, notice::Notice, peers::HashComparison,
+    boot::Shared, check::Outvoted, clock::ClockGap, error::CoreError, notice::Notice,
+    peers::HashComparison,
 };
 
 /// Time that nodes may disagree without a majority for any state before they all stop.
@@ -110,36 +111,33 @@ impl<H: Host> Node<H> {
 
     /// Checks this node's checkpoints and state hashes against those of its peers.
     pub(super) fn compare_states(&mut self) -> Result<(), CoreError> {
-        let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
-        self.compare_checkpoints(&voters);
-        let compared = self.compare_hashes(&voters);
+        self.compare_checkpoints();
+        let compared = self.compare_hashes();
         if self.view.is_outvoted || compared.is_err() {
             self.shared.history.distrust_database()?;
         }
         compared
     }
 
-    fn compare_checkpoints(&mut self, voters: &[NodeId]) {
-        let Shared { applier, history, reports, .. } = &self.shared;
+    fn compare_checkpoints(&mut self) {
+        let Shared { applier, history, reports, setup, .. } = &self.shared;
         let has_caught_up = self.view.ready_index.is_some_and(|it| applier.applied() >= it.0);
-        let last = has_caught_up.then(|| applier.urgency().last);
-        let is_single_node = self.view.config.is_single_node();
-        history.compare_checkpoints(last, |index, own| {
-            reports.tally(index, own, voters, is_single_node)
-        });
-        let queue = history.queue();
-        self.view.is_outvoted = queue.findings.is_outvoted();
-        // Without that majority, this node may have the only log that can win an election.
-        let yields = queue.findings.is_outvoted_now();
-        drop(queue);
+        let (last, config) = (has_caught_up.then(|| applier.urgency().last), &self.view.config);
+        let outvoted =
+            history.compare_checkpoints(last, |index, own| reports.tally(index, own, config));
+        // Unless other voters are that majority, this node may have the only log that can win an election.
+        let is_sole_voter = matches!(&config.voters[..], [voter] if voter.node == setup.node);
+        let yields = outvoted == Outvoted::Now && !is_sole_voter;
+        self.view.is_outvoted = outvoted != Outvoted::No;
         if self.replica.set_outvoted(yields) {
             self.push_input(Input::Wake);
         }
     }
 
-    fn compare_hashes(&mut self, voters: &[NodeId]) -> Result<(), CoreError> {
+    fn compare_hashes(&mut self) -> Result<(), CoreError> {
+        let voters = Vec::from_iter(self.view.config.voters.iter().map(|member| member.node));
         let Shared { applier, history, reports, clock, .. } = &self.shared;
-        match reports.compare_hashes(&applier.hash_samples(), voters) {
+        match reports.compare_hashes(&applier.hash_samples(), &voters) {
             HashComparison::Agrees => {
                 self.logged.split = None;
                 Ok(())

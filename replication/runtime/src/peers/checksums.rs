@@ -1,6 +1,9 @@
 //! Compares the checksum of one of this node's checkpoints with those that the voters report.
+//!
+//! While there is a sole voter, all members count as voters here. It may be the wrong node, so its word alone must
+//! neither end its own dispute nor outvote the learners, which would then never be promoted.
 
-use election::NodeId;
+use replication::ClusterConfig;
 
 use super::{HashComparison, PeerRecord, REACHABLE_FOR, Reports, compare_hashes};
 
@@ -17,8 +20,7 @@ pub(crate) struct Tally {
 pub(crate) enum Agreement {
     /// No voter contradicts it, but too few report it.
     Unknown,
-    /// The cluster has no other member. A sole voter that has some is not enough to end a dispute: it may be the wrong
-    /// node, and they would copy its checkpoints when they return.
+    /// The cluster has no other member.
     SingleNode,
     /// A majority of the voters has the same checksum, and at least one of them is another node.
     Confirmed,
@@ -35,22 +37,18 @@ impl PeerRecord {
 }
 
 impl Reports {
-    pub(crate) fn tally(
-        &self,
-        index: u64,
-        own: u32,
-        voters: &[NodeId],
-        is_single_node: bool,
-    ) -> Tally {
+    pub(crate) fn tally(&self, index: u64, own: u32, config: &ClusterConfig) -> Tally {
+        let others = config.learners.iter().chain(&config.known);
+        let voters = config.voters.iter().chain(others.filter(|_| config.voters.len() == 1));
+        let voters = Vec::from_iter(voters.map(|member| member.node));
         if voters == [self.me] {
-            let agreement = if is_single_node { Agreement::SingleNode } else { Agreement::Unknown };
-            return Tally { agreement, awaits_majority: false };
+            return Tally { agreement: Agreement::SingleNode, awaits_majority: false };
         }
         let (nodes, absent) = (self.nodes(), PeerRecord::default());
         // A node applies its log before its peers have had the time to connect.
         let is_starting = self.age(self.started) < REACHABLE_FOR;
         let (mut reported, mut awaited) = (Vec::new(), 0);
-        for node in voters {
+        for node in &voters {
             let record = nodes.get(node).unwrap_or(&absent);
             if *node == self.me {
                 reported.push(u64::from(own));

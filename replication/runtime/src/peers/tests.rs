@@ -1,5 +1,7 @@
 //! The encoding of reports, and queries over them.
 
+use replication::{Member, Settings};
+
 use super::{
     checksums::{Agreement, Tally},
     storage::{HistoryActivity, SPARE_BYTES},
@@ -196,6 +198,8 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
 #[test]
 fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
     let (reports, voters) = (testkit::reports(), [1, 2, 3].map(NodeId));
+    let member = |node| Member { node, store: None, peer: String::new(), client: String::new() };
+    let mut config = ClusterConfig::genesis(voters.map(member).into(), Settings::default());
     let with = |checksums: &[(u64, u32)]| {
         let comparison = ComparisonReport { checksums: checksums.to_vec(), warning: None };
         report().with_check(CheckReport::default(), comparison)
@@ -204,7 +208,7 @@ fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
     for node in &voters[1..] {
         reports.on_report(*node, &old[..old.len() - SINCE_0_6.len()]).unwrap();
     }
-    assert_eq!(reports.tally(10, 1, &voters, false).agreement, Agreement::Unknown);
+    assert_eq!(reports.tally(10, 1, &config).agreement, Agreement::Unknown);
     for (node, checksum, agreement, awaits_majority) in [
         (2, (30, 2), Agreement::Unknown, true),
         (4, (10, 2), Agreement::Unknown, true),
@@ -215,11 +219,16 @@ fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
     ] {
         reports.connected(VoterId { node: NodeId(3), store: StoreId(1) });
         reports.on_report(NodeId(node), &with(&[checksum]).encode(VolatileStats::default()));
-        assert_eq!(reports.tally(10, 1, &voters, false), Tally { agreement, awaits_majority });
+        assert_eq!(reports.tally(10, 1, &config), Tally { agreement, awaits_majority });
     }
-    let alone =
-        [false, true].map(|is_single| reports.tally(10, 1, &voters[..1], is_single).agreement);
-    assert_eq!(alone, [Agreement::Unknown, Agreement::SingleNode]);
+    // The other members judge a sole voter.
+    config.learners = config.voters.split_off(1);
+    let agreements = [1, 2, 3].map(|own| reports.tally(10, own, &config).agreement);
+    assert_eq!(agreements, [Agreement::Confirmed, Agreement::Confirmed, Agreement::Split]);
+    reports.on_report(NodeId(3), &with(&[(10, 2)]).encode(VolatileStats::default()));
+    assert_eq!(reports.tally(10, 1, &config).agreement, Agreement::Outvoted);
+    config.learners.clear();
+    assert_eq!(reports.tally(10, 1, &config).agreement, Agreement::SingleNode);
 }
 
 impl Report {
