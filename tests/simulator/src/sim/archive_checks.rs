@@ -14,7 +14,10 @@ impl World {
         match work {
             Work::Checkpoint(checkpoint) => self.check_checkpoint(id, checkpoint)?,
             Work::CheckFailed => self.check_failure(id)?,
-            Work::Replay => self.trace.count("a chat was replayed"),
+            Work::Replay => {
+                self.trace.count("a chat was replayed");
+                self.nodes[&id].memory.forget_load();
+            }
             Work::Disputed if self.has_flipped => {
                 self.trace.count("a chat's checkpoint was disputed");
             }

@@ -1,6 +1,6 @@
 //! Memory shortages, which make a node's checkpoints fail their check.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use replicated_log::check::Memory;
 
@@ -11,7 +11,8 @@ use super::event_loop::World;
 pub(crate) struct Shortage {
     /// The number of loads for which there is still no room.
     loads: AtomicU64,
-    last_load_had_room: AtomicBool,
+    /// One bit for each recent load that had room. The lowest is that of the last.
+    had_room: AtomicU64,
 }
 
 impl Shortage {
@@ -21,7 +22,12 @@ impl Shortage {
 
     /// Whether a load has ended since the last call, and had room.
     pub(super) fn take_load(&self) -> bool {
-        self.last_load_had_room.swap(false, Relaxed)
+        self.had_room.swap(0, Relaxed) & 1 == 1
+    }
+
+    /// Forgets the last load, because it was a replay's and not that of the new checkpoint.
+    pub(super) fn forget_load(&self) {
+        self.had_room.store(self.had_room.load(Relaxed) >> 1, Relaxed);
     }
 }
 
@@ -31,7 +37,8 @@ impl Memory for Shortage {
     }
 
     fn release(&self) {
-        self.last_load_had_room.store(self.available().is_none(), Relaxed);
+        let had_room = self.had_room.load(Relaxed) << 1 | u64::from(self.available().is_none());
+        self.had_room.store(had_room, Relaxed);
         self.set(self.loads.load(Relaxed).saturating_sub(1));
     }
 }
