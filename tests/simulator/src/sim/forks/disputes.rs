@@ -6,7 +6,7 @@
 //! - every installed checkpoint equals the fold of the log, unless nothing could have shown its error;
 //! - a node rebuilds only after a fault, and at most once per installed checkpoint or backoff;
 //! - once the faults have ended, every node has the right state and purges its log, without an operator;
-//! - healthy voters replay nothing, unless one is alone.
+//! - healthy voters replay nothing, unless one is alone or another has skipped that checkpoint.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,8 +32,9 @@ use crate::sim::{
 
 /// The time before the first fault, in which the cluster is healthy.
 pub(super) const HEALTHY_US: u64 = 4_000_000;
-/// The time after the last fault by which all nodes must have healed, and purged what they had.
-const HEALING_US_MAX: u64 = 30_000_000;
+/// The time after the last fault by which all nodes must have healed, and purged what they had. The slowest networks
+/// need half of it for the entries that have piled up.
+const HEALING_US_MAX: u64 = 90_000_000;
 /// It is longer than a rebuild takes, so that a loop would show.
 const BACKOFF: (Micros, Micros) = (Micros::from_millis(1_000), Micros::from_millis(2_000));
 
@@ -233,7 +234,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         let Some(Disputes { has_fault, is_calm, .. }) = self.disputes else { return Ok(()) };
         match work {
             Work::Checkpoint(id) => return self.check_installed(node, id),
-            Work::Replay if is_calm && !has_fault && self.machines.len() > 1 => {
+            Work::Replay if is_calm && !has_fault && self.could_be_confirmed(node) => {
                 return violated(format!("node {node} replays in a healthy cluster"));
             }
             Work::Replay => self.trace.count("a checkpoint was replayed"),
@@ -255,6 +256,18 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             | Work::Repair => {}
         }
         Ok(())
+    }
+
+    /// Whether the node has peers, and none has skipped its newest checkpoint for a later one.
+    fn could_be_confirmed(&self, node: NodeId) -> bool {
+        let indexes = |node: &NodeId| {
+            let process = self.machines[node].process.as_ref()?;
+            let checksums = process.runtime.shared.history.comparison_report().checksums;
+            Some(Vec::from_iter(checksums.into_iter().map(|it| it.0)))
+        };
+        let newest = indexes(&node).and_then(|it| it.first().copied()).unwrap_or(0);
+        let has_skipped = |it: Vec<u64>| it.first() > Some(&newest) && !it.contains(&newest);
+        self.machines.len() > 1 && !self.machines.keys().filter_map(indexes).any(has_skipped)
     }
 
     fn check_installed(&mut self, node: NodeId, id: CheckpointId) -> Checked {

@@ -17,7 +17,9 @@ use replication::{Effect, FenceMethod, Halt, Input, LinkEvent, Role, codec};
 use tokio::sync::oneshot;
 use wal::{Entry, Op, Store};
 
-use super::{Event, ForkWorld, batches::Batches, database::Files, histories::Tip, state::State};
+use super::{
+    Event, ForkWorld, STORM_US, batches::Batches, database::Files, histories::Tip, state::State,
+};
 use crate::sim::{
     clock::Clocks,
     invariants::{Checked, Violation, violated},
@@ -220,7 +222,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             }
             ProcessEvent::Tick => {
                 self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
-                if IS_ON_DISK && self.rng.chance(100) {
+                // The full load is more than the slowest networks carry, so a lagging node would never compare.
+                let is_healing = self.disputes.is_some() && now.at.0 > STORM_US;
+                if IS_ON_DISK && self.rng.chance(100) && !is_healing {
                     let (mut rng, process) = (self.rng.fork(), self.running(node));
                     process.runtime.on_request(&now, process.batches.draw(&mut rng));
                 }
@@ -228,11 +232,10 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     Bytes::copy_from_slice(&self.rng.next_u64().to_le_bytes()),
                     oneshot::channel().0,
                 );
-                let write = self.rng.chance(500).then_some(Request::Propose {
-                    body,
-                    responder,
-                    pace: Pace::Now,
-                });
+                let write = self
+                    .rng
+                    .chance(if is_healing { 50 } else { 500 })
+                    .then_some(Request::Propose { body, responder, pace: Pace::Now });
                 for request in
                     write.into_iter().chain(self.rng.chance(30).then_some(Request::Checkpoint))
                 {
@@ -310,6 +313,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     }
 
     fn on_archived(&mut self, node: NodeId, work: Work) -> Checked {
+        let compared = self.running(node).runtime.shared.history.comparison_report();
+        self.trace.detail(&(self.queue.now(), node, work, compared));
         let Work::Checkpoint(id) = work else { return self.check_dispute_work(node, work) };
         let tip = self.running(node).tips[&id.index];
         self.checkpoints.insert((id.index, id.checksum), tip);
