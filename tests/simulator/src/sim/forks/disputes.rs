@@ -37,6 +37,8 @@ pub(super) const HEALTHY_US: u64 = 4_000_000;
 const HEALING_US_MAX: u64 = 90_000_000;
 /// It is longer than a rebuild takes, so that a loop would show.
 const BACKOFF: (Micros, Micros) = (Micros::from_millis(1_000), Micros::from_millis(2_000));
+/// The longest time from a restart to the installation of a checkpoint that the node has missed.
+const RESTART_TIME: Micros = Micros::from_millis(1_500);
 
 /// The faults of this scenario, and what the checks know about them.
 #[derive(Debug)]
@@ -283,10 +285,14 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         if loaded.state.is_at(*tip) {
             return Ok(());
         }
+        // A database that is reopened has passed the checkpoints before it, and reports none of them.
+        let (now, mut peers) = (self.queue.now(), self.machines.iter().filter(|it| *it.0 != node));
+        let has_witness = peers.any(|(_, peer)| now.since(peer.off_until) > RESTART_TIME);
         let disputes = self.disputes();
         let host = &disputes.hosts[&node];
+        let is_compared = disputes.is_calm && has_witness;
         let needs_voters = host.build == Build::Diverging || host.makes_no_copies;
-        if disputes.is_unprotected || needs_voters && !disputes.is_calm && !host.is_warned {
+        if disputes.is_unprotected || needs_voters && !is_compared && !host.is_warned {
             disputes.is_unprotected = true;
             self.trace.count("a wrong checkpoint was installed that no voter had compared");
             return Ok(());
