@@ -189,8 +189,11 @@ async fn recovery_from_a_corrupt_disk_keeps_everything_readable() {
             request_id: None,
         };
         owner.send(&message).await.unwrap();
+        // The messages up to here are enough for one checkpoint, and the rest too few for another.
+        if number == 80 {
+            eventually("there is a checkpoint", async || has_checkpoint(&old)).await;
+        }
     }
-    eventually("there is a checkpoint", async || has_checkpoint(&old)).await;
     assert_eq!(old.terminate(1).await, Some(0));
     let data = old.node_dir(1).join("data");
     // Corrupt one message from before the checkpoint and one from after it.
