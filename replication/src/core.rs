@@ -127,6 +127,8 @@ pub(crate) struct Core {
     pub(crate) draining: bool,
     /// See [`Replica::set_outvoted`](crate::Replica::set_outvoted).
     pub(crate) is_outvoted: bool,
+    /// See [`Replica::prefer_survivor`](crate::Replica::prefer_survivor).
+    pub(crate) preferred_survivor: Option<NodeId>,
     pub(crate) halted: bool,
 }
 
@@ -239,6 +241,7 @@ impl Core {
             shutdown_wait_since: None,
             draining: false,
             is_outvoted: false,
+            preferred_survivor: None,
             halted: false,
         }
     }

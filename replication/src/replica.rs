@@ -135,6 +135,12 @@ impl Replica {
         self.core.level_floor = level;
     }
 
+    /// Names the node that continues alone if it is one of the last two voters. Any survivor is safe, so the nodes need
+    /// not agree on it.
+    pub const fn prefer_survivor(&mut self, node: Option<NodeId>) {
+        self.core.preferred_survivor = node;
+    }
+
     /// Drains this node while its state differs from a majority's, independently of [`Input::Drain`]. Returns whether
     /// that has changed, and so takes effect with the next input.
     pub const fn set_outvoted(&mut self, is_outvoted: bool) -> bool {

@@ -447,3 +447,26 @@ fn configuration_is_unchanged_when_all_nodes_shut_down() {
         assert_eq!(cluster.status(node.0).config.mode, Mode::Majority);
     }
 }
+
+/// The second laptop may also vanish while the pair is still plain.
+#[test]
+fn a_preferred_survivor_outlasts_both_other_nodes_and_none_continues_without_it() {
+    for (seed, pause_ms) in (0..6).zip([2_000, 2_000, 2_000, 0, 0, 0]) {
+        let (mut cluster, server) =
+            (Cluster::with_auto_shrink(3, seed, false), NodeId(1 + seed % 3));
+        for node in cluster.nodes.values_mut() {
+            node.replica.as_mut().unwrap().prefer_survivor(Some(server));
+        }
+        let laptops = Vec::from_iter(cluster.alive().into_iter().filter(|node| *node != server));
+        cluster.kill(laptops[0], false);
+        cluster.run_until_voters(&[server.min(laptops[1]).0, server.max(laptops[1]).0]);
+        cluster.run_for(millis(pause_ms));
+        cluster.isolate(laptops[1]);
+        cluster.run_for(millis(3_000));
+        let laptop = cluster.nodes[&laptops[1]].replica.as_ref().unwrap();
+        assert_ne!(laptop.status().config.mode, Mode::Solo, "seed {seed}");
+        if pause_ms > 0 {
+            cluster.run_until_voters(&[server.0]);
+        }
+    }
+}

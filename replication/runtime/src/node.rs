@@ -143,10 +143,11 @@ impl<H: Host> Node<H> {
     /// Creates a node that has yet to [start](Self::start).
     pub fn new(
         shared: Shared<H::Machine>,
-        replica: Replica,
+        mut replica: Replica,
         watermarks: Watermarks,
         host: H,
     ) -> Self {
+        replica.prefer_survivor(shared.setup.preferred_survivor);
         let (view, reader) = (CoreStatus::of(&replica), &shared.store.reader);
         // Reads since the recovery may have found more damage than the core knows of.
         let logged = corruption::LoggedProblems::new(replica.status().faulty);

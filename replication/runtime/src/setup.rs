@@ -36,6 +36,8 @@ pub struct Setup {
     pub check_memory: Option<Arc<dyn Memory>>,
     /// The time limit of this node's fence command, if it has one with a limit.
     pub fence_timeout_ms: Option<u64>,
+    /// See [`Replica::prefer_survivor`](replication::Replica::prefer_survivor).
+    pub preferred_survivor: Option<NodeId>,
     pub tuning: Tuning,
 }
 

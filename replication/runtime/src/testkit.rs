@@ -82,6 +82,7 @@ pub(crate) fn setup() -> Setup {
         checkpoint_bytes: 1 << 20,
         check_memory: None,
         fence_timeout_ms: None,
+        preferred_survivor: None,
         tuning: Tuning::default(),
     }
 }

@@ -409,15 +409,18 @@ impl Core {
         gone.into_iter().max_by_key(|node| self.unresponsive_for(now, *node))
     }
 
-    /// The best mode for a pair to tolerate one failure. An armed pair prefers the follower as survivor, since the
-    /// next node to fail may be the leader again.
+    /// The best mode for a pair to tolerate one failure. Unless the operator has named a survivor, an armed pair
+    /// prefers the follower, since the next node to fail may be the leader again.
     pub(crate) fn best_pair_mode(&self, now: Now, other: NodeId) -> Option<Mode> {
         let peer = self.lead.as_ref()?.peers.get(&other)?;
         if self.fenceable_nodes().any(|node| node == other) && peer.fence_state.can_fence_leader {
             return Some(Mode::Fenced);
         }
         let is_fit = |fit: crate::Fitness| fit.has_space && !fit.stalled && !fit.draining;
-        let survivors = [(other, peer.fitness), (self.me.node, Some(self.fitness(now)))];
+        let mut survivors = [(other, peer.fitness), (self.me.node, Some(self.fitness(now)))];
+        if self.preferred_survivor == Some(self.me.node) {
+            survivors.reverse();
+        }
         let survivor = survivors.into_iter().find(|(_, fitness)| fitness.is_some_and(is_fit));
         survivor.map(|(survivor, _)| Mode::Armed { survivor })
     }

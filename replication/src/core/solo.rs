@@ -215,7 +215,11 @@ impl Core {
             // A new cluster must first record its voters' store ids.
             Mode::Pair => {
                 let is_ready = config.has_all_store_ids() && self.may_append_config();
-                config.settings.auto_shrink && is_gone && is_ready
+                // The preferred survivor may only be cut off from this node, and could then not serve with a third.
+                config.settings.auto_shrink
+                    && is_gone
+                    && is_ready
+                    && self.preferred_survivor != Some(other)
             }
             Mode::Majority | Mode::Solo => false,
         };

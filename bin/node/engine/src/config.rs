@@ -102,6 +102,8 @@ pub struct Cluster {
     pub fence: Option<String>,
     /// The time after which the fence command is killed. If it is set, the last two nodes take turns to fence.
     pub fence_timeout_ms: Option<u64>,
+    /// The node that continues alone if it is one of the last two.
+    pub preferred_survivor: Option<NodeId>,
     /// The team's public URL, whose host name resolves to all nodes.
     pub public: Option<ClientUrl>,
 }
@@ -397,6 +399,35 @@ impl Config {
         let read = read_bounded(&self.file);
         let table = read.and_then(|text| text.parse().map_err(|error| format!("{error}")));
         table.map_err(|problem| ConfigError::unreadable(&self.file, problem))
+    }
+
+    /// Returns the file's text with only this node's addresses and listen addresses replaced.
+    pub fn with_addresses(
+        &self,
+        own: &ClusterNode,
+        [peer, client]: [SocketAddr; 2],
+    ) -> Result<String, ConfigError> {
+        let unreadable = |problem| ConfigError::unreadable(&self.file, problem);
+        let mut text = read_bounded(&self.file).map_err(unreadable)?;
+        let raw = Self::parse_raw(&self.file, &text)?.1;
+        let entry = raw.cluster.nodes.get_ref().iter().find(|it| *it.id.get_ref() == own.id.0);
+        let mut edits = Vec::new();
+        for (value, new, is_changed) in [
+            (entry.map(|it| &it.peer), own.peer.to_string(), true),
+            (entry.map(|it| &it.client), own.client.to_string(), true),
+            (raw.listen.peer.as_ref(), peer.to_string(), peer != self.listen.peer),
+            (raw.listen.client.as_ref(), client.to_string(), client != self.listen.client),
+        ] {
+            if is_changed {
+                let missing = || {
+                    unreadable(format!("add the keys `peer` and `client` to [listen], for {new}"))
+                };
+                edits.push((value.ok_or_else(missing)?.span(), toml::Value::from(new).to_string()));
+            }
+        }
+        edits.sort_by_key(|(span, _)| span.start);
+        edits.into_iter().rev().for_each(|(span, new)| text.replace_range(span, &new));
+        Ok(text)
     }
 
     /// Returns the file's text with only `data_dir` replaced.

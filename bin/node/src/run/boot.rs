@@ -101,6 +101,7 @@ fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         checkpoint_bytes: storage.checkpoint_bytes,
         check_memory: storage.verify_checkpoints.then(|| Arc::new(NodeMemory) as _),
         fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
+        preferred_survivor: cluster.preferred_survivor,
         tuning: Tuning { checkpoint_interval: Some(CHECKPOINT_INTERVAL), ..Tuning::default() },
     })
 }

@@ -178,6 +178,7 @@ impl Options {
                 }
             }),
             fence_timeout_ms: None,
+            preferred_survivor: None,
             tuning: if self.apply_inline {
                 Tuning::default()
             } else {

@@ -136,6 +136,8 @@ impl Setup {
             log: self.options.clone(),
             checkpoint_bytes,
             tuning,
+            // One seed in four has one. Nodes need not agree, so the last of five names another.
+            preferred_survivor: timing.jitter.0.is_multiple_of(4).then_some(NodeId(1 + node.0 / 5)),
             ..default_setup(node, &self.genesis)
         }
     }
@@ -511,6 +513,7 @@ pub(super) fn default_setup(node: NodeId, genesis: &ClusterConfig) -> replicated
         checkpoint_bytes: 48 << 20,
         check_memory: Some(Arc::new(())),
         fence_timeout_ms: None,
+        preferred_survivor: None,
         restored_level: 0,
         tuning: Tuning::default(),
     }

@@ -207,7 +207,17 @@ fn cluster(source: &Source<'_>, raw: &RawConfig, base_dir: &Path) -> Result<Clus
     });
     let (fence, public) = (fence.transpose()?, public.transpose()?);
     let fence_timeout_ms = fence_timeout_ms(source, raw.cluster.fence_timeout_ms.as_ref())?;
-    Ok(Cluster { name: name.get_ref().clone(), nodes, fence, fence_timeout_ms, public })
+    let survivor = raw.cluster.preferred_survivor.as_ref();
+    let preferred_survivor =
+        survivor.map(|id| node_id(source, "cluster.preferred_survivor", id)).transpose()?;
+    Ok(Cluster {
+        name: name.get_ref().clone(),
+        nodes,
+        fence,
+        fence_timeout_ms,
+        preferred_survivor,
+        public,
+    })
 }
 
 fn fence_timeout_ms(

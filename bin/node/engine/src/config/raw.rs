@@ -61,6 +61,7 @@ pub(super) struct RawCluster {
     pub(super) nodes: Spanned<Vec<RawClusterNode>>,
     pub(super) fence: Option<Spanned<String>>,
     pub(super) fence_timeout_ms: Option<Spanned<u64>>,
+    pub(super) preferred_survivor: Option<Spanned<u64>>,
     pub(super) public: Option<Spanned<String>>,
 }
 
