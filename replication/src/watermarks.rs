@@ -67,6 +67,8 @@ pub struct Watermarks {
     pub last_ran_us: u64,
     /// That time minus the host's uptime; 0 if unknown.
     pub booted_us: u64,
+    /// During a clock gap, the time for which the node has run with it, and the host's clock then. Otherwise zeros.
+    pub clock_gap_us: (u64, u64),
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
@@ -140,7 +142,8 @@ impl Watermarks {
                 bytes,
             )
         });
-        // Release 0.6.0 may have written a `u64` and an `Option<(u64, u64, i64)>` next. A new field must follow those.
+        let rest = (UnusedV1::default(), self.clock_gap_us);
+        let bytes = bytes.and_then(|bytes| postcard::to_extend(&rest, bytes));
         bytes.expect("plain structs always encode into memory")
     }
 
@@ -157,7 +160,8 @@ impl Watermarks {
         let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let (booted_us, _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (booted_us, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (_, clock_gap_us): (UnusedV1, _) = postcard::from_bytes(rest).unwrap_or_default();
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -166,6 +170,7 @@ impl Watermarks {
             clock_ahead_s,
             last_ran_us,
             booted_us,
+            clock_gap_us,
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })
@@ -179,6 +184,9 @@ pub(crate) struct WatermarkV1 {
     term: u64,
     held: (u64, u64),
 }
+
+/// The fields that only release 0.6.0 has used. Frozen.
+type UnusedV1 = (u64, Option<(u64, u64, i64)>);
 
 /// Node, store id and index. Frozen.
 type ForkV1 = (u64, [u8; 16], u64);
@@ -266,8 +274,14 @@ mod tests {
         assert_eq!((watermarks.disks.len(), watermarks.of(disk(0))), (DISKS_MAX, None));
         let bytes = watermarks.encode();
         assert_eq!(Watermarks::decode(&bytes), Some(watermarks.clone()));
-        let with_time =
-            Watermarks { last_ran_us: 1 << 50, booted_us: 1 << 49, ..watermarks.clone() };
+        let bytes = &bytes[..bytes.len() - 4];
+        assert_eq!(Watermarks::decode(bytes), Some(watermarks.clone()), "release 0.7.0");
+        let with_time = Watermarks {
+            last_ran_us: 1 << 50,
+            clock_gap_us: (7, 8),
+            booted_us: 1 << 49,
+            ..watermarks.clone()
+        };
         assert!(
             with_time.encode().starts_with(&bytes[..bytes.len() - 3]),
             "release 0.2.0 ignores the suffix"

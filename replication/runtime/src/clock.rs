@@ -129,6 +129,7 @@ impl Clock {
     /// Writes the times that [`Self::restore`] continues from. They belong to one moment, so they are stored together.
     pub(crate) fn save_times(&self, stored: &mut Watermarks) {
         stored.last_ran_us = self.trusted_us();
+        stored.clock_gap_us = self.inner().gap_us(&*self.source);
         stored.booted_us = stored.last_ran_us.saturating_sub(self.source.boot_time().0);
     }
 
@@ -224,7 +225,7 @@ impl ClockState {
     /// Reads the clocks and checks them for a gap.
     fn read(&mut self, source: &dyn TimeSource) -> Readings {
         let host_us = self.steady_host_us(source);
-        self.restart_gap.take_if(|gap| gap.has_lasted(source));
+        self.restart_gap.take_if(|gap| gap.has_lasted(source, self.gap.earlier));
         let restored = self.restart_gap.as_ref().map(|gap| gap.used);
         let cluster_us = restored.or(self.median).map_or(host_us, |time| time.us(source));
         let stamp_us =
@@ -233,6 +234,9 @@ impl ClockState {
         let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
         let extrapolated_us = self.gap.check(source, source.monotonic(), unconfirmed_us);
         let extrapolated_us = extrapolated_us.filter(|_| self.has_peers);
+        if !self.has_gap() {
+            self.gap.earlier = Micros(0);
+        }
         Readings { cluster_us, stamp_us, unconfirmed_us, extrapolated_us }
     }
 

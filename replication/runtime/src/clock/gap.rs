@@ -4,8 +4,9 @@
 //! nodes, time is extrapolated from the last trusted time during a gap. A single node follows its clock, because no peer
 //! could ever confirm it.
 //!
-//! A gap ends when a peer's clock agrees, an owner confirms it, the node has run for 24 hours, or the clock returns
-//! to the extrapolated time. Only trusted or extrapolated times are stored, so a restart finds the gap again.
+//! A gap ends when a peer's clock agrees, an owner confirms it, the clock returns to the extrapolated time, or the
+//! node has run with it for 24 hours, which add up across restarts.
+//! Only trusted or extrapolated times are stored, so a restart finds the gap again.
 
 use election::Micros;
 use replication::SteadyClock;
@@ -40,6 +41,8 @@ pub(super) struct GapDetector {
     trusted: Option<(u64, Micros)>,
     /// The open gap, and when it was found.
     open: Option<(ClockGap, Micros)>,
+    /// The time for which earlier processes have run with the present gap, of either kind.
+    pub(super) earlier: Micros,
 }
 
 impl GapDetector {
@@ -49,7 +52,9 @@ impl GapDetector {
 
     /// Whether the node has run with a gap for long enough to trust its clock.
     fn has_lasted(&self, now: Micros) -> bool {
-        self.open.as_ref().is_some_and(|(_, found)| now.since(*found) >= TRUSTED_AFTER)
+        self.open
+            .as_ref()
+            .is_some_and(|(_, found)| now.since(*found).plus(self.earlier) >= TRUSTED_AFTER)
     }
 
     /// Checks a clock reading. During a gap, returns the time extrapolated from the last trusted one.
@@ -102,6 +107,21 @@ impl GapDetector {
 }
 
 impl ClockState {
+    /// The value of [`Watermarks::clock_gap_us`](replication::Watermarks::clock_gap_us).
+    pub(super) fn gap_us(&self, source: &dyn TimeSource) -> (u64, u64) {
+        let found = self.gap.open.as_ref().map(|(_, found)| *found);
+        let Some(found) = self.restart_gap.as_ref().map(|gap| gap.found).or(found) else {
+            return (0, 0);
+        };
+        (source.monotonic().since(found).plus(self.gap.earlier).0, source.host_us())
+    }
+
+    /// Continues the gap of an earlier process, unless the clock has jumped again.
+    pub(super) fn resume_gap(&mut self, source: &dyn TimeSource, (ran_us, host_us): (u64, u64)) {
+        let plausible = host_us.saturating_sub(AGREEMENT_US)..=host_us.saturating_add(JUMP_US_MAX);
+        self.gap.earlier = Micros(if plausible.contains(&source.host_us()) { ran_us } else { 0 });
+    }
+
     /// Whether no other clock vouches for this node's time.
     const fn depends_on_host(&self) -> bool {
         self.has_gap() || !self.has_peers
@@ -241,7 +261,7 @@ mod tests {
     #[test]
     fn a_gap_starts_above_seven_days_and_ends_after_24_hours() {
         let (start, time_us) = (Micros(7), 20_000 * DAY_US);
-        let detector = || GapDetector { trusted: Some((time_us, start)), open: None };
+        let detector = || GapDetector { trusted: Some((time_us, start)), ..GapDetector::default() };
         assert_eq!(detector().check(&SystemTime::start(), start, time_us + JUMP_US_MAX), None);
         assert_eq!(detector().check(&SystemTime::start(), start, time_us - 90 * DAY_US), None);
 
@@ -295,6 +315,25 @@ mod tests {
         let again = Clock::start();
         again.resume(clock.trusted_us(), host_us());
         assert_eq!(again.due_us(), None);
+    }
+
+    #[test]
+    fn the_hours_with_a_gap_add_up_across_restarts_unless_the_clock_jumps_again() {
+        const HOURS_US: u64 = 9 * 3_600 * SECOND_US;
+        for (break_us, expected) in [(DAY_US, [true, true, false]), (8 * DAY_US, [true; 3])] {
+            let mut stored = replication::Watermarks::default();
+            stored.last_ran_us = LOG_US;
+            let has_gap = [0, 1, 2].map(|day| {
+                let host = Host::new(LOG_US + 8 * DAY_US + day * (break_us + HOURS_US));
+                let clock = host.restore(&stored, LOG_US);
+                assert!(clock.gap().is_some());
+                host.run_for(HOURS_US);
+                clock.save_times(&mut stored);
+                stored = replication::Watermarks::decode(&stored.encode()).unwrap();
+                clock.gap().is_some()
+            });
+            assert_eq!(has_gap, expected);
+        }
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub(super) struct RestartGap {
     pub(super) used: Running,
     /// The earliest reading that does not precede the last run.
     estimate: Option<Running>,
-    found: Micros,
+    pub(super) found: Micros,
     pub(super) report: ClockGap,
 }
 
@@ -36,8 +36,8 @@ impl RestartGap {
     }
 
     /// Whether the node has run for long enough to trust its clock. One that is certainly wrong is never trusted.
-    pub(super) fn has_lasted(&self, source: &dyn TimeSource) -> bool {
-        source.monotonic().since(self.found) >= TRUSTED_AFTER
+    pub(super) fn has_lasted(&self, source: &dyn TimeSource, earlier: Micros) -> bool {
+        source.monotonic().since(self.found).plus(earlier) >= TRUSTED_AFTER
             && !self.rules_out(source, source.host_us())
     }
 }
@@ -66,6 +66,7 @@ impl Clock {
     /// Continues from what an earlier run has stored. `log_time_us` is the newest timestamp in the log.
     pub fn restore(&self, stored: &Watermarks, log_time_us: u64) {
         self.resume(stored.last_ran_us, log_time_us);
+        self.inner().resume_gap(&*self.source, stored.clock_gap_us);
 
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
 
