@@ -20,7 +20,7 @@ use crate::threads::random_u128;
 /// Validity of a CA and of a node certificate: 100 years. All nodes would otherwise expire together, and a renewal that
 /// keeps the key protects nothing.
 pub const CA_DAYS: u64 = 36_525;
-/// Certificates are backdated to allow for clock skew.
+/// Shorter certificates are backdated by this much, to allow for clock skew.
 const BACKDATED_DAYS: u64 = 1;
 const DAY_SECONDS: u64 = 86_400;
 
@@ -85,7 +85,8 @@ pub fn params(common_name: &str, from: SystemTime, days: u64) -> CertificatePara
     let mut params = CertificateParams::default();
     params.serial_number = Some(serial.to_be_bytes().to_vec().into());
     params.distinguished_name = name;
-    params.not_before = date(from_s);
+    // Otherwise a setup with a fast clock could not start once that is corrected.
+    params.not_before = date(if days >= CA_DAYS { 0 } else { from_s });
     params.not_after = date(from_s + (BACKDATED_DAYS + days) * DAY_SECONDS);
     params
 }

@@ -1,11 +1,13 @@
 //! Extends a CA's life. Its key and subject stay, so the old and the new certificate verify the same nodes.
 
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
 use engine::genesis::ClusterId;
 use replicated_log::certificates::authority_params;
 
-use super::{Authority, PEM_END, decode_certificates, generation_error, is_short_lived, parse};
+use super::{
+    Authority, PEM_END, decode_certificates, generation_error, is_short_lived, parse, unix_seconds,
+};
 use crate::NodeError;
 
 impl Authority {
@@ -23,12 +25,12 @@ impl Authority {
             let Some(start) = part.rfind("-----BEGIN CERTIFICATE-----") else { continue };
             let block = part.split_at(start).1;
             let old = parse(file, &decode_certificates(file, block.as_bytes())?[0])?;
-            if !old.certifies(self.issuer.key()) || !is_short_lived(old.not_after_s) {
+            // Releases before 0.8.0 began a CA at the time of the setup, whose clock may have been fast.
+            let is_early = old.not_before_s > unix_seconds(self.from);
+            if !old.certifies(self.issuer.key()) || !(is_short_lived(old.not_after_s) || is_early) {
                 continue;
             }
-            let mut params = authority_params(cluster.0, name, self.from);
-            params.not_before = rcgen::date_time_ymd(1970, 1, 1)
-                + Duration::from_secs(old.not_before_s.unsigned_abs());
+            let params = authority_params(cluster.0, name, self.from);
             let new = params.self_signed(self.issuer.key());
             let new = new.map_err(|error| generation_error("sign", &error))?;
             if parse(file, new.der())?.subject == old.subject {

@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use engine::config::Config;
+use advice::{Advice, On, When};
+use engine::{config::Config, site::site};
 use tokio::time::{Instant, timeout};
 
 use super::{Signals, join::REMINDER_INTERVAL, systemd};
@@ -25,10 +26,12 @@ pub(super) async fn wait_for_addresses(config: &Config, signals: &mut Signals) -
             if Instant::now() >= remind_at {
                 remind_at = Instant::now() + REMINDER_INTERVAL;
                 let waiting = format!(
-                    "waiting for the address {} to be assigned to this host; if it is wrong, correct {key} in node.toml",
+                    "waiting for the address {} in {key} to be assigned to this host",
                     listen.ip()
                 );
-                tracing::warn!("{waiting}");
+                let advice =
+                    Advice::default().or(When::Moved(On::Here), site().move_node(On::Here));
+                tracing::warn!("{}", advice.after(waiting));
                 // Otherwise the boot would wait too, and perhaps the service that assigns the address.
                 systemd::notify(systemd::READY);
             }

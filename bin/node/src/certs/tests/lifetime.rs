@@ -68,6 +68,23 @@ fn the_client_port_stays_within_apples_limit_and_never_expires() {
     assert_eq!([0, 822, 3_650].map(is_short), [true; 3]);
 }
 
+/// A browser's exception applies only to the same bytes.
+#[test]
+fn a_signed_certificate_stays_the_same_until_it_nears_its_end() {
+    let cluster = Cluster::new();
+    init::share_ca_key(&cluster.layout, NodeId(1)).unwrap();
+    let served = |day| client_port::substitute(&cluster.node(1).0, after(day)).unwrap().unwrap();
+    let [first, restarted, later, renewed, again] = [0, 0, 330, 340, 341].map(served);
+    assert!(first == restarted && first == later && first != renewed && renewed == again);
+}
+
+#[test]
+fn certificates_from_a_fast_clock_are_valid_once_it_is_corrected() {
+    let cluster = Cluster::new();
+    let (config, _) = cluster.node(1);
+    check_at(&config, None, unix_seconds(SystemTime::now()) - 3_000 * 86_400).unwrap();
+}
+
 #[test]
 fn a_cluster_grows_and_gets_a_new_ca_after_its_data_was_installed_and_its_ca_lost() {
     let cluster = Cluster::new();
@@ -75,6 +92,7 @@ fn a_cluster_grows_and_gets_a_new_ca_after_its_data_was_installed_and_its_ca_los
     let hosts = [1, 2].map(|node| dir().join(format!("host-{node}")));
     for (node, host) in (1..).zip(&hosts) {
         let args = InstallArgs {
+            dir: None,
             node_dir: cluster.layout.node(NodeId(node)),
             etc: host.clone(),
             state: host.join("lib"),
