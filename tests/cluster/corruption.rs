@@ -96,7 +96,7 @@ async fn a_single_node_with_a_corrupt_log_does_not_start() {
         log.contains("error: write-ahead log: entry ") && log.contains(" is damaged on this disk"),
         "{log}"
     );
-    assert!(log.contains("recover --config"), "{log}");
+    assert!(log.contains("recover --force --config"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -115,7 +115,7 @@ async fn a_single_node_with_a_garbled_tail_is_advised_to_recover_and_loses_nothi
     let repair = Command::new(PROGRAMS.node).args(["wal", "repair"]).arg(data).output().unwrap();
     for advice in [cluster.log(1), String::from_utf8(repair.stdout).unwrap()] {
         let first = advice.split("backup").next().unwrap();
-        assert!(first.contains("recover --config"), "{advice}");
+        assert!(first.contains(" recover --"), "{advice}");
     }
     let (mut recovered, report) = cluster.recover();
     assert!(!report.contains("restore a"), "{report}");

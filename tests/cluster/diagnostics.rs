@@ -62,7 +62,10 @@ async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
         out.contains(down) && !out.contains("survives") && !out.contains("redundancy"),
         "{out}"
     );
-    assert!(err.contains(down) && err.contains("hint: chat then resumes automatically"), "{err}");
+    assert!(
+        err.contains(down) && err.contains("chat resumes, and no acknowledged message is lost"),
+        "{err}"
+    );
     let object = run(&["cluster", "status", "-o", "json"]);
     let status: Value = serde_json::from_slice(&object.stdout).unwrap();
     assert_eq!((object.status.code(), &status["leader"]), (Some(3), &Value::Null));
@@ -70,7 +73,12 @@ async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
     let doctor = run(&["doctor"]);
     assert_eq!(doctor.status.code(), Some(1));
     let out = text(&doctor.stdout);
-    assert!(out.contains(&format!("{down}; chat then resumes automatically")), "{out}");
+    assert!(
+        out.contains(&format!(
+            "{down}; see the findings above; once those nodes run, chat resumes"
+        )),
+        "{out}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

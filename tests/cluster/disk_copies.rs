@@ -205,7 +205,11 @@ async fn an_older_copy_of_the_last_voter_refuses_to_start_even_alone() {
     }
     cluster.spawn(1);
     assert_eq!(cluster.wait_for_exit(1).await, Some(4));
-    assert!(cluster.log(1).contains("If you have the newer data directory, put it back"));
+    assert!(
+        cluster
+            .log(1)
+            .contains("If you have a newer data directory of this node, stop this node, put")
+    );
     for id in [2, 3] {
         let peer = cluster.client_with(&[id], owner.token());
         status_where(&peer, "the disk counts as lost", |it| {

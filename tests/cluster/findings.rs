@@ -56,7 +56,7 @@ async fn every_node_lists_the_findings_of_another_until_that_is_down() {
     cluster.kill(3);
     lists([false, false, false, true]).await;
     assert_eq!(gauge(&cluster, 1, &token, metric).await, None);
-    assert!(cli.run(&["cluster", "status"]).1.contains("invite HOST --replace"));
+    assert!(cli.run(&["cluster", "status"]).1.contains("`chatctl cluster replace 3`"));
     assert!(cli.expect(0, &["cluster", "remove", "3", "--yes"]).contains("can pose as any node"));
     lists([false; 4]).await;
 }

@@ -22,6 +22,7 @@ use tests::{
 
 use crate::PROGRAMS;
 
+mod moves;
 mod readmission;
 
 /// A running command, which is killed when this is dropped.

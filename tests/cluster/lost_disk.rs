@@ -39,8 +39,9 @@ async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {
     })
     .await;
     assert_eq!(status.more["lost_disks"], json!([2]));
-    assert!(summary(&status).contains("start node 3, which may have newer data"), "{status:?}");
-    let advice = "`node recover --force --config node.toml` on node 1";
+    assert!(summary(&status).contains(". Start node 3, "), "{status:?}");
+    let advice =
+        "`node recover --force --config DIR/node.toml` on the host where it shows the newest";
     let text = cli.expect(3, &["cluster", "status"]);
     assert!(text.contains("the disk of node 2 is lost") && text.contains(advice), "{text}");
     assert!(!text.contains("cluster add") && !text.contains("cluster replace"), "{text}");

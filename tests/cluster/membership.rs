@@ -87,7 +87,10 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     cluster.spawn(six);
     let admission = format!("chatctl cluster add 6 --peer {peer} --client {client}");
     eventually("the new node logs that it is waiting", async || {
-        cluster.log(six).contains(&format!("node 6 waits to be admitted: `{admission}`"))
+        cluster
+            .log(six)
+            .lines()
+            .any(|it| it.contains("node 6 waits to be admitted") && it.contains(&admission))
     })
     .await;
     let http = cluster.http();

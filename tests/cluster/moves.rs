@@ -1,4 +1,4 @@
-//! New addresses for one node or for all, by the steps of docs/operations/moving.md.
+//! New addresses for one node or for all, in edited files. `joining/moves.rs` has `setup --move`.
 
 use std::fs;
 
@@ -35,10 +35,12 @@ async fn all_nodes_move_and_keep_their_data_and_sessions() {
         chatctl(&cluster, &["read", "#general"]);
 
         let cli = Cli::logged_in(&cluster, "owner");
-        let fix = format!("chatctl cluster set-address 1 --peer {}", peers[0]);
-        for text in [cluster.log(1), cli.run(&["doctor"]).1] {
-            assert!(text.contains("but stored as 127.0.0.1:") && text.contains(&fix), "{text}");
-        }
+        // The files were edited by hand, so no node proposes its address.
+        let text = cli.run(&["doctor"]).1;
+        assert!(
+            text.contains("but stored as 127.0.0.1:") && text.contains("setup HOST --move"),
+            "{text}"
+        );
         for (id, peer) in ids.iter().zip(&peers) {
             cli.expect(
                 0,

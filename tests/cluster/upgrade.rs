@@ -59,8 +59,8 @@ async fn the_level_rises_when_the_last_node_runs_the_next_build_and_no_send_fail
     cluster.spawn(late);
     assert_eq!(cluster.wait_for_exit(late).await, Some(1), "a build that is too old exits");
     let log = cluster.log(late);
-    let reason = "the cluster is at feature level 2, but this version supports only 1: nothing \
-                  was changed; run the version that the other nodes run";
+    let reason = "the cluster is at feature level 2, but this version supports only 1; nothing \
+                  was changed. Upgrade this node to the newest release.";
     assert!(log.contains(reason), "{log}");
     cluster.set_feature_level(late, NEW);
     cluster.spawn(late);

@@ -57,7 +57,10 @@ async fn a_log_is_inspected_while_running_and_verified_and_repaired_when_stopped
     fs::write(data.join(segment), bytes).unwrap();
     let (out, err, code) = wal("verify", &data);
     assert_eq!(code, 4, "{out}");
-    assert!(out.contains(segment) && out.contains("invite HOST --replace"), "{out}");
+    assert!(
+        out.contains(segment) && out.contains("start this node: it fetches the lost entries"),
+        "{out}"
+    );
     assert!(err.contains("is damaged: "), "{err}");
     assert_eq!(wal("repair", &data).2, 4);
 }

@@ -41,7 +41,7 @@ fn check_final_error(cluster: &Cluster, id: u64, fault: &str) {
     let log = cluster.log(id);
     let last = log.lines().last().unwrap();
     let dir = cluster.node_dir(id).join("data").display().to_string();
-    for part in ["error: the log failed", &dir, "(os error ", "then start the node again"] {
+    for part in ["error: the log failed", &dir, "(os error ", "Then start this node"] {
         assert!(last.contains(part), "{fault}: {last}");
     }
 }

@@ -16,17 +16,11 @@ use crate::PROGRAMS;
 const NOBODY: u32 = 65_534;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_an_old_clock_exits_with_a_code_that_is_restarted() {
+async fn a_node_starts_although_its_clock_is_before_that_of_its_setup() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.set_clocks("-2000d");
-    cluster.spawn(1);
-    assert_eq!(cluster.wait_for_exit(1).await, Some(3));
-    assert!(
-        include_str!("../../packaging/holdfast.service")
-            .contains("\nRestartPreventExitStatus=2 4\n")
-    );
-    cluster.set_clocks("+0");
     cluster.spawn_all().await;
+    assert_eq!(cluster.terminate(1).await, Some(0));
 }
 
 #[test]

@@ -14,7 +14,7 @@ const LAYERS: [&[&str]; 11] = [
     &["metrics"],
     &["peers"],
     &["backup", "datadir", "genesis", "joining", "seal"],
-    &["durable_fs", "readmission"],
+    &["durable_fs", "site"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
     &["program_name"],
 ];

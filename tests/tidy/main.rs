@@ -140,6 +140,7 @@ fn nothing_depends_on_tests_or_benches() {
         "replication",
         "replication/runtime",
         "chat",
+        "bin/advice",
         "bin/node",
         "bin/node/machine",
         "bin/node/engine",

@@ -10,6 +10,7 @@ use crate::{
     Page,
     args::Global,
     config::Config,
+    discovery::Discovered,
     output::{Output, visible_line},
     session::{Session, Store},
 };
@@ -234,12 +235,13 @@ impl App {
         })
     }
 
-    /// Adds newly discovered nodes to the stored session.
-    pub(crate) fn store_nodes(&self, mut nodes: Vec<String>) -> Result<(), ClientError> {
+    /// Updates the nodes in the stored session.
+    pub(crate) fn store_nodes(&self, discovered: Discovered) -> Result<(), ClientError> {
+        let Discovered { urls: mut nodes, is_current } = discovered;
         let Some(mut session) = self.own_session()? else { return Ok(()) };
         session.discovered_s = Timestamp::now().as_second();
-        // Former members make room.
-        if session.endpoints.len() + nodes.len() > ENDPOINTS_MAX {
+        // The configured endpoints stay, because the session is found by them.
+        if is_current || session.endpoints.len() + nodes.len() > ENDPOINTS_MAX {
             let configured = Vec::from_iter(self.config.endpoints.iter().map(ToString::to_string));
             session.endpoints.retain(|it| nodes.contains(it) || configured.contains(it));
         }

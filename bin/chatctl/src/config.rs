@@ -42,6 +42,8 @@ pub(crate) struct Config {
     pub(crate) is_default: bool,
     pub(crate) ca: Option<PathBuf>,
     pub(crate) password_command: Option<String>,
+    /// The directory of the configuration file, if a node's `node.toml` is there too.
+    pub(crate) node_dir: Option<PathBuf>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -115,6 +117,10 @@ fn resolve(
         None => path,
     };
     Ok(Config {
+        node_dir: file
+            .and_then(Path::parent)
+            .filter(|dir| dir.join("node.toml").exists())
+            .map(Path::to_owned),
         profile,
         endpoints,
         is_explicit,

@@ -1,4 +1,4 @@
-//! Keeps the session's list of nodes current, so that failover reaches nodes that were added after the login.
+//! Keeps the session's list of nodes current, so that failover reaches nodes that were added or moved after the login.
 
 use std::time::Duration;
 
@@ -10,14 +10,27 @@ use crate::{Client, ClientError, Endpoint, app::App};
 const TIMEOUT: Duration = Duration::from_secs(5);
 const REFRESH_INTERVAL_S: u64 = 24 * 3_600;
 
+/// The nodes in one status.
+#[derive(Debug, Default)]
+pub(crate) struct Discovered {
+    /// Their public addresses.
+    pub(crate) urls: Vec<String>,
+    /// The status has a leader, so these are all members. A node that is cut off may have an outdated list.
+    pub(crate) is_current: bool,
+}
+
 /// Fetches the public addresses of all nodes, or none if that takes too long.
-pub(crate) async fn discover(client: &Client) -> Result<Vec<String>, ClientError> {
+pub(crate) async fn discover(client: &Client) -> Result<Discovered, ClientError> {
     let Ok(cluster) = timeout(TIMEOUT, client.cluster()).await else {
-        return Ok(Vec::new());
+        return Ok(Discovered::default());
     };
-    let nodes = cluster?.nodes.into_iter();
-    let endpoints = nodes.filter_map(|node| node.client?.parse::<Endpoint>().ok());
-    Ok(endpoints.map(|endpoint| endpoint.to_string()).collect())
+    let cluster = cluster?;
+    let endpoints =
+        cluster.nodes.into_iter().filter_map(|node| node.client?.parse::<Endpoint>().ok());
+    Ok(Discovered {
+        urls: endpoints.map(|it| it.to_string()).collect(),
+        is_current: cluster.leader.is_some(),
+    })
 }
 
 /// Updates the stored list if it is a day old, or if `is_forced`.

@@ -65,7 +65,9 @@ export function headline(cluster) {
  */
 export function remarks(cluster) {
   const found = findings(cluster).map((one) => {
-    const [problem, fix] = [one.detail, one.fix].map((text) => (text ? sentence(text) : ''));
+    // Each alternative gets its own line.
+    const steps = one.fix?.replace(/\. (?=If |Otherwise, )/g, '.\n');
+    const [problem, fix] = [one.detail, steps].map((text) => (text ? sentence(text) : ''));
     const [text, detail] = native(problem) ? [problem, fix] : [title(one), `${problem} ${fix}`.trim()];
     return { kind: one.code, severity: one.severity, node: one.node, text, detail, command: one.command ?? '' };
   });

@@ -1,16 +1,17 @@
 //! Fatal errors and their exit codes.
 //!
-//! `Display` states what failed and how to fix it. It omits what `source` returns, because `main` prints the whole chain.
+//! `Display` states what failed, and a simple fix. It omits what `source` returns, because `main` prints the whole chain,
+//! followed by the steps of [`NodeError::advice`].
 
 use std::{error::Error as _, io, net::SocketAddr, path::PathBuf};
 
+use advice::{Advice, On, When};
 use engine::{
     config::ConfigError,
     file_error::{FileError, chain},
     history::StateError,
-    program_name::PROGRAM,
-    readmission,
     service::GatewayError,
+    site::site,
     wording,
 };
 use http_api::HttpError;
@@ -73,13 +74,15 @@ pub enum NodeError {
     /// The data directory has no genesis and cannot join a cluster.
     #[error(
         "{} has no genesis: if this node had data, check that its disk is mounted, and that node.data_dir names \
-         the directory with the file `genesis`. For a new cluster, run `{PROGRAM} init`; to join a running one, list \
-         one of its nodes in node.toml",
-        .0.display()
+         the directory with the file `genesis`; if its data is lost and it has no other node, run `{}`, and restore \
+         the newest backup with `{}`; to join a running cluster, list one of its nodes in node.toml",
+        .0.display(),
+        site().command("retire", &On::Here),
+        site().command("setup HOST --from BACKUP --seal-key FILE", &On::Here)
     )]
     NoGenesis(PathBuf),
     /// The log cannot be opened, read or written.
-    #[error("write-ahead log{}", damage_hint(is_damage(.0)))]
+    #[error("write-ahead log")]
     Log(#[from] wal::Error),
     /// The transport between nodes does not start.
     #[error("peer transport")]
@@ -112,25 +115,9 @@ pub enum NodeError {
     Stopped(String),
 }
 
-/// Advice for a damaged disk, beginning with the option that loses least.
-fn damage_hint(is_damaged: bool) -> String {
-    if !is_damaged {
-        return String::new();
-    }
-    format!(
-        " (in a cluster, {}; on a single node, `{PROGRAM} recover --config FILE` saves all that is readable)",
-        readmission::of_member("N")
-    )
-}
-
-const fn is_damage(error: &wal::Error) -> bool {
-    matches!(error, wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
-}
-
 fn core_text(error: &CoreError) -> String {
     let causes = error.source().map(|source| format!(": {}", chain(source)));
-    let is_damaged = matches!(error, CoreError::State(StateError::Log(error)) if is_damage(error));
-    wording::core_error(error) + &causes.unwrap_or_default() + &damage_hint(is_damaged)
+    wording::core_error(error) + &causes.unwrap_or_default()
 }
 
 impl From<FileError> for NodeError {
@@ -180,6 +167,24 @@ impl NodeError {
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| FileError::io(action, path)(source).into()
+    }
+
+    /// The steps that an operator must take, if they are not in the message.
+    pub fn advice(&self) -> Advice {
+        if let (None, Self::Core(CoreError::State(StateError::Panicked { index, .. }))) =
+            (site().own, self)
+        {
+            let skip = format!("pass --skip-entry {index} to `recover`, which gives up that entry");
+            return Advice::from(wording::REPORT_BUG).or(When::Lasts, skip);
+        }
+        // The other commands work on backups and on other nodes' directories.
+        match site().own.map(|_| self) {
+            Some(Self::File(FileError::Damaged { .. })) => site().unusable_data(false),
+            Some(Self::Core(error)) => wording::core_advice(error),
+            Some(Self::Log(error)) => wording::log_advice(error),
+            Some(Self::File(FileError::Io { source, .. })) => wording::io_advice(source),
+            Some(_) | None => Advice::default(),
+        }
     }
 
     /// The process exit code: 1 failure, 2 invalid usage or configuration, 3 unreachable, 4 corrupt or forked data.

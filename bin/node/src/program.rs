@@ -18,7 +18,7 @@ use crate::{
         args,
         args::{Cli, Command},
         container, dev, health, init, install,
-        joining::{invite, join, setup},
+        joining::{invite, join, retire, setup},
         man,
         output::print,
         recover, restore,
@@ -49,7 +49,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let mut stderr = io::stderr().lock();
-            drop(writeln!(stderr, "error: {}", chain(&error)));
+            drop(writeln!(stderr, "error: {}", error.advice().after(chain(&error))));
             // Threads that are still closing connections must not log after the error, which operators look for last.
             std::mem::forget(stderr);
             ExitCode::from(error.exit_code())
@@ -82,6 +82,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Setup(args))) => setup::command(&args, gateways),
         (None, Some(Command::Invite(args))) => invite::command(&args),
         (None, Some(Command::Join(args))) => join::command(&args, gateways),
+        (None, Some(Command::Retire(args))) => print(&retire::command(&args)?),
         (None, Some(Command::Init(args))) => print(&init::command(&args)?),
         (None, Some(Command::Certs(command))) => print(&cli::certs::command(&command)?),
         (None, Some(Command::Dev(args))) => dev::command(&args),

@@ -73,7 +73,7 @@ pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, Nod
 /// # Errors
 /// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
-    engine::readmission::set_ca_key(crate::certs::ca_key_path(config));
+    engine::site::set(config, crate::certs::ca_key_path(config));
     let mut clients = client_runtime()?;
     let mut signals = clients.block_on(async { Signals::listen() })?;
     let mut rebuilt: Option<Instant> = None;
@@ -143,15 +143,14 @@ async fn serve(
     };
     extension.abort();
     systemd::notify(systemd::READY);
-    let mut reminder = tokio::time::interval(join::REMINDER_INTERVAL);
-    reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reminder = join::reminder();
     let mut reload_ticks = tokio::time::interval(reload::POLL_INTERVAL);
     reload_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             _ = reload_ticks.tick() => node.reload.poll(&node.service),
             _ = reminder.tick() => {
-                if let Some(waiting) = node.service.awaits_admission() {
+                if let Some(waiting) = node.service.awaits_admission().filter(|_| !node.service.is_catching_up()) {
                     tracing::warn!("{waiting}");
                 }
             }
@@ -268,6 +267,8 @@ impl Node {
         gateways.spawn(backups.map(Ok));
         let (peers, stop) = (presence_peers.outgoing.clone(), close_out.clone());
         gateways.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
+        let data_dir = config.node.data_dir.clone();
+        gateways.spawn(service.clone().finish_move(data_dir, close_out.clone()).map(Ok));
         gateways.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);

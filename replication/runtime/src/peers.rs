@@ -125,7 +125,7 @@ pub struct VolatileStats {
     pub own_clock_us: Option<u64>,
     /// Only release 0.6.0 sets and reads this.
     pub unverified: Option<(u64, u64)>,
-    /// The clock of the sender's host, in microseconds since 1970. Only release 0.6.0 reads it.
+    /// The clock of the sender's host, in microseconds since 1970.
     pub host_us: Option<u64>,
 }
 
@@ -171,6 +171,8 @@ struct PeerRecord {
     probed: Option<Cause>,
     /// Its last message said that its disk is an older copy.
     is_rolled_back: bool,
+    /// The clock of its host at its last report.
+    host_us: Option<u64>,
 }
 
 impl Report {
@@ -322,7 +324,17 @@ impl Reports {
         (record.known, record.is_rolled_back) = (Some(LastKnown::of(&report)), false);
         let now = self.clock.monotonic();
         (record.report, record.last) = (Some((report, now)), Some(now));
+        record.host_us = volatile.host_us;
         Some(volatile)
+    }
+
+    /// The time on the clock of a node's host, if the node has reported it.
+    pub fn host_us(&self, node: NodeId) -> Option<u64> {
+        if node == self.me {
+            return Some(self.clock.host_us());
+        }
+        let (host_us, reported) = self.nodes().get(&node).and_then(|it| it.host_us.zip(it.last))?;
+        Some(host_us.saturating_add(self.age(reported).0))
     }
 
     /// Compares this node's state hashes with those that `voters` reported.

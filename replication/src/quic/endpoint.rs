@@ -232,12 +232,21 @@ pub(super) async fn accept(node: Arc<Node>) {
     }
 }
 
+/// The TLS alert for a peer that offers none of this node's protocols.
+const NO_APPLICATION_PROTOCOL: u8 = 120;
+
 async fn admit(node: Arc<Node>, incoming: Incoming, half_open: HalfOpen) {
     let remote = incoming.remote_address();
     match link::accept(&node, incoming, half_open).await {
         // The dialling side knows the cause better, and logs it.
         Ok(())
         | Err(LinkError::Duplicate | LinkError::Connection(quinn::ConnectionError::TimedOut)) => {}
+        // A joining host checks the route with another protocol.
+        Err(LinkError::Connection(quinn::ConnectionError::TransportError(error)))
+            if error.code == quinn::TransportErrorCode::crypto(NO_APPLICATION_PROTOCOL) =>
+        {
+            debug!(%remote, %error, "refused a connection");
+        }
         Err(error) if node.may_warn() => {
             warn!(%remote, error = &error as &dyn std::error::Error, "refused a connection");
         }

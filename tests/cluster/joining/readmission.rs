@@ -47,7 +47,9 @@ async fn a_removed_hosts_id_is_not_used_again_and_it_returns_only_with_a_token()
     send(&owner, "before").await;
     old.node = None;
     b.chatctl(&owner, "cluster remove 3");
-    old.run("join", "").expect(1, "`node invite HOST` on another node's host").await;
+    let invite =
+        format!("`node invite 127.0.0.1:{} --dir DIR` on the host of a running node", old.port);
+    old.run("join", "").expect(1, &invite).await;
     let data = contents(&old.file("data"));
     b.add(&mut old, "", "Node 4 votes").await;
     assert!(contents(&old.file("data.old-1")) == data, "the old data is kept");
@@ -59,7 +61,10 @@ async fn a_removed_hosts_id_is_not_used_again_and_it_returns_only_with_a_token()
     b.add(&mut new, "", "Node 5 votes").await;
     old.join("");
     let status = wait_for_joiner(&owner, 4).await;
-    assert!(fix(&status, "node_waiting").starts_with("stop it"), "{status:?}");
+    assert!(
+        fix(&status, "node_waiting").contains("should not be in the cluster, stop node"),
+        "{status:?}"
+    );
     assert!(!old.node.as_ref().unwrap().read("err").contains("cluster add"));
 }
 
@@ -131,7 +136,7 @@ async fn a_member_keeps_its_settings_and_its_old_data_when_it_is_readmitted() {
     // A wiped node and the status both name the procedure.
     a.wipe();
     a.join("");
-    let steps = "stop node 1, run `node invite HOST --replace` on another node's host, and then `node join`";
+    let steps = " --replace --dir DIR` on the host of a running node";
     assert!(fix(&wait_for_joiner(&owner, 1).await, "disk_lost").contains(steps));
     eventually("it logs the steps", async || a.node.as_ref().unwrap().read("err").contains(steps))
         .await;

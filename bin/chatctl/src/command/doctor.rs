@@ -3,18 +3,24 @@
 //! Every endpoint is probed first, which needs no login. Then the findings of the nodes are listed.
 
 mod email;
+mod endpoints;
 mod findings;
 mod ldap;
 mod passed;
 mod sso;
 mod views;
 
+use std::fmt::Display;
+
+use advice::{Advice, On};
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
-use self::views::NodeView;
-use super::cluster::{self, health::Health, membership::is_voter, older_nodes::RENEW};
+use self::{endpoints::Members, views::NodeView};
+use super::cluster::{
+    self, health::Health, membership::is_voter, older_nodes::RENEW, status::with_fix,
+};
 use crate::{
     ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
     fields::StatusFields, output::visible_line,
@@ -62,19 +68,16 @@ impl CheckResult {
         Self { check, verdict, subject, detail, fix: None, code: None, severity: None, help: None }
     }
 
-    fn fix(mut self, fix: impl Into<String>) -> Self {
-        self.fix = Some(fix.into());
+    fn fix(mut self, fix: impl Display) -> Self {
+        self.fix = Some(fix.to_string());
         self
     }
 }
 
 pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
     let client = app.anonymous();
-    let mut endpoints = client.endpoints();
-    if app.config.is_default && app.user().is_ok() {
-        // The session knows which of the default endpoints belong to the cluster.
-        endpoints.retain(|endpoint| app.knows(endpoint));
-    }
+    let members = Members::fetch(app).await;
+    let endpoints = members.endpoints(app);
     let mut report = DoctorReport { app, failed: 0, width: 0 };
     report.width = endpoints.iter().map(|endpoint| endpoint.to_string().len()).max().unwrap_or(0);
     let probes = join_all(endpoints.iter().map(|endpoint| client.probe(endpoint))).await;
@@ -85,7 +88,7 @@ pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
         // With default endpoints, one that responds is enough.
         let is_guess = app.config.is_default && app.user().is_err() && reached > 0;
         if is_up(probe) || !is_guess {
-            for line in endpoint_checks(endpoint, probe, acme_name.as_deref()) {
+            for line in members.checks(endpoint, probe, acme_name.as_deref()) {
                 report.add(&line)?;
             }
         }
@@ -150,10 +153,10 @@ impl DoctorReport<'_> {
             width = self.width,
         );
         if let Some(fix) = &line.fix {
-            text.push_str(&format!("; {}", visible_line(fix)));
+            text = with_fix(&text, &visible_line(fix));
         }
         if let Some(url) = &line.help {
-            text.push_str(&format!("; see {url}"));
+            text.push_str(&format!("{} {url}", if text.ends_with('.') { " See" } else { "; see" }));
         }
         self.app.output.item(line, &text)
     }
@@ -218,11 +221,12 @@ fn endpoint_checks(
                 line("answer", Verdict::Fail, detail.to_owned())
                     .fix("see the checks of the cluster below, and this node's log")
             });
-            lines.push(match answer.ahead {
-                Some(ahead) => clock(&subject, ahead),
-                None => line("clock", Verdict::Warn, "the node does not report its time".to_owned())
-                    .fix("check that the node runs the same version as chatctl"),
-            });
+            lines.extend(answer.ahead.map(|ahead| clock(&subject, ahead)));
+            // A node that waits to join has no time of the cluster.
+            if answer.ahead.is_none() && answer.is_ready {
+                let line = line("clock", Verdict::Warn, "the node does not report its time".to_owned());
+                lines.push(line.fix("check that the node runs the same version as chatctl"));
+            }
         }
     }
     lines
@@ -250,7 +254,7 @@ fn clock(subject: &str, ahead: SignedDuration) -> CheckResult {
     if ahead.abs() > SKEW_WARN {
         let detail = format!("the node's clock is {seconds:.1} s {direction} this machine's");
         CheckResult::new("clock", subject, Verdict::Warn, detail)
-            .fix("correct the wrong clock; both machines need a time service such as chrony")
+            .fix(Advice::clocks_differ([On::That, On::Here]))
     } else {
         let detail = format!("within {:.1} s of this machine's", (seconds * 10.0).ceil() / 10.0);
         CheckResult::new("clock", subject, Verdict::Pass, detail)
@@ -320,7 +324,7 @@ fn login(name: &str, me: Option<Result<Me, ClientError>>) -> CheckResult {
             line(Verdict::Fail, error.to_string()).fix("log in again: chatctl login NAME")
         }
         Some(Err(error)) => line(Verdict::Fail, error.to_string())
-            .fix("a majority of the nodes must be running; see the lines above"),
+            .fix("see the lines above: a majority of the nodes must be running"),
     }
 }
 
@@ -377,9 +381,9 @@ fn quorum(state: &Health) -> CheckResult {
     } else if status.problems().iter().any(|problem| problem.cause != "process") {
         "see `network` or `disk` above"
     } else if status.nodes.iter().any(|node| !node.reachable) {
-        "start the nodes that are down"
+        "see the nodes that are down above"
     } else if !status.nodes.iter().all(is_voter) {
-        "not every node is a voter: `chatctl cluster status` shows how far they have caught up"
+        "see `chatctl cluster status`: not every node is a voter yet"
     } else {
         return line(Verdict::Pass, detail);
     };
@@ -481,7 +485,7 @@ mod tests {
             let status = serde_json::json!({"cluster": "x", "leader": 1, "nodes": nodes});
             quorum(&Health::from_status(serde_json::from_value(status).unwrap())).fix
         };
-        assert!(fix("known").unwrap().starts_with("not every node is a voter"));
+        assert!(fix("known").unwrap().contains("not every node is a voter"));
         assert_eq!(fix("voter"), None);
     }
 

@@ -136,7 +136,7 @@ pub(super) async fn finish_login(
 ) -> Result<(), ClientError> {
     let nodes = discover(app.anonymous()).await;
     let must_enroll = nodes.as_ref().is_err_and(|error| error.code() == "enrollment_required");
-    app.store_login(response, nodes.unwrap_or_default())?;
+    app.store_login(response, nodes.unwrap_or_default().urls)?;
     let object = json!({
         "user": &response.user, "expires": &response.expires, "unread": response.unread.unwrap_or(0),
     });

@@ -1,3 +1,4 @@
 //! The chat's own files in the data directory. `replicated_log::datadir` has the others.
 
 pub mod acme_certificate;
+pub mod pending_move;

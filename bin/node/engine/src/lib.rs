@@ -31,7 +31,7 @@ pub mod feature_level;
 
 pub mod pem;
 pub mod program_name;
-pub mod readmission;
+pub mod site;
 #[cfg(test)]
 mod test_log;
 pub mod units;

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use advice::{Action, Advice, On, When};
 use election::NodeId;
 use replicated_log::{
     clock::ClockGap,
@@ -19,6 +20,7 @@ use crate::{
     metrics::Metrics,
     peers::{health_summary::summary, timeline::Timeline},
     program_name::PROGRAM,
+    site::site,
 };
 
 /// The monitor of one node.
@@ -87,20 +89,20 @@ impl Monitor for NodeMonitor {
 
     fn notice(&self, notice: Notice<'_>) {
         match notice {
-            Notice::EntriesLost { lost, is_sole_voter: true } => tracing::error!(
-                "{}. Chat is down until then; `{PROGRAM} recover` creates a new cluster from the remaining data",
-                describe_unreadable(lost, true)
-            ),
+            Notice::EntriesLost { lost, is_sole_voter: true } => {
+                let recover = Action::Stop.on(On::All).then(site().recover(On::Here, ""));
+                let advice = Advice::default().or(When::QuorumLost, recover);
+                tracing::error!("{}", advice.after(describe_unreadable(lost, true)));
+            }
             Notice::ClockGap(ClockGap { from, to }) => tracing::warn!(
                 from,
                 to,
-                "the clock has jumped by more than 7 days, or was wrong in the last run: it is not trusted \
-                 until a peer agrees, an owner runs `chatctl cluster confirm-time --date DATE`, or 24 hours have passed"
+                "the clock has jumped by more than 7 days, or was wrong in the last run, so it is not trusted yet. {}",
+                Advice::clock_gap(On::Here)
             ),
             Notice::Outage(None) => tracing::info!("chat is available again, or will be shortly"),
-            Notice::Address(difference) => {
-                tracing::warn!("{difference}: {}", crate::wording::address_fix(difference));
-            }
+            // Other nodes' addresses are only hints, and this node's own is a finding.
+            Notice::Address(difference) => tracing::debug!("{difference}"),
             Notice::Damage(found) => log_finding(found),
             Notice::Space(space @ FreeSpace { free_bytes, reserve_bytes, .. })
                 if space.level() != DiskSpace::Enough =>

@@ -45,6 +45,7 @@ pub(crate) fn cluster_status(
     let ClusterHealth { serves, copies, survives, ready_in_s, needs, needs_recovery, .. } = health;
     let nodes = members.iter().map(|MemberOverview { member, report, level, .. }| NodeView {
         part: membership(&view.config, &voters, member),
+        host_us: report.as_ref().and_then(|_| reports.host_us(member.node)),
         too_old: level.is_some_and(|level| level < view.level),
         ..node_view(member, report.as_ref(), view.term, commit)
     });
@@ -66,6 +67,7 @@ pub(crate) fn cluster_status(
         summary,
         forks,
         nodes: nodes.collect(),
+        best_copy: voters.best_copy,
         lost_disks: voters.lost_disks,
         problems: voters.problems,
         joiners,
@@ -139,6 +141,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         hash: report.map_or_else(String::new, |report| format!("{:016x}", report.hash)),
         hash_index: applied,
         too_old: false,
+        host_us: None,
         config: report.and_then(|it| it.extension.setup).map(section_checksums),
         peer: None,
         disk: member.store.map(|store| format!("{:032x}", store.0)),

@@ -11,7 +11,7 @@ use engine::{
 use crate::cli::{
     container::VOLUME,
     help,
-    joining::{invite::InviteArgs, join::JoinArgs, setup::SetupArgs},
+    joining::{invite::InviteArgs, join::JoinArgs, retire::RetireArgs, setup::SetupArgs},
     manifests::PlatformArgs,
     public::PublicArgs,
     restore::RestoreOptions,
@@ -57,6 +57,8 @@ pub(crate) enum Command {
     Invite(InviteArgs),
     /// Join a cluster with the token from `invite`, and start this host's node.
     Join(JoinArgs),
+    /// Stop this host's node permanently, and move its files aside, so that the host can get another.
+    Retire(RetireArgs),
     /// Create the files of a whole cluster, for containers or to keep its CA off the hosts.
     Init(InitArgs),
     /// Issue, renew and show certificates, and create the seal key.
@@ -128,8 +130,11 @@ pub(crate) struct HealthArgs {
 )]
 pub(crate) struct SalvageArgs {
     /// The configuration file of the stopped node.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", default_value = "/etc/holdfast/node.toml")]
     pub(crate) config: PathBuf,
+    /// The directory of that file, in place of --config.
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    pub(crate) dir: Option<PathBuf>,
     /// The file to write. It must not exist.
     #[arg(long, value_name = "FILE")]
     pub(crate) out: PathBuf,
@@ -166,6 +171,9 @@ pub(crate) struct InstallArgs {
     /// Parent directory of the installed data directory.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/holdfast")]
     pub(crate) state: PathBuf,
+    /// One directory for both, as with `setup --dir`.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["etc", "state"])]
+    pub(crate) dir: Option<PathBuf>,
 }
 
 /// Commands that generate documentation.
@@ -528,12 +536,11 @@ Exit codes: 0 intact, 2 in use or no log, 4 damaged.")
 }
 
 fn repair_help() -> String {
-    let readmit = engine::readmission::of_member("N");
     format!(
         "\
 Data that may have been acknowledged is never modified, so a log that has lost such entries stays
 damaged. In a cluster, start the node: it fetches them from the other nodes. If it does not start,
-{readmit}.
+follow its last error.
 
 Examples:
   {PROGRAM} wal repair --dry-run chat/node-1/data

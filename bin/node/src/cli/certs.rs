@@ -120,12 +120,16 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
 
 /// Renews the certificates of one node or of all, extends their CA, and returns the output.
 pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
-    let nodes = nodes(dir, only)?;
+    renew_nodes(dir, &nodes(dir, only)?)
+}
+
+/// Renews the certificates of these nodes in `dir`, with the addresses in their configurations.
+pub(crate) fn renew_nodes(dir: &Path, nodes: &[Config]) -> Result<String, NodeError> {
     let (ca_cert, ca_key) = authority_files(dir, &nodes[0]);
     let authority = load_authority(&ca_cert, &ca_key)?;
     // Every certificate is checked before the first file is replaced.
     let mut renewed = Vec::new();
-    for config in &nodes {
+    for config in nodes {
         let old = read(&config.tls.cert)?;
         let hosts = hosts(&old, config);
         // A CA is replaced after a leak, which may include this node's key.

@@ -17,10 +17,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use advice::Site;
 use engine::{
     config::{Config, TlsClient},
     durable_fs,
     durable_fs::Access,
+    program_name::PROGRAM,
 };
 
 use crate::{
@@ -40,7 +42,11 @@ pub(crate) const BACKUP_DIR: &str = "/var/backups/holdfast";
 
 /// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
-    install(args, Path::new(BACKUP_DIR))
+    let Some(dir) = &args.dir else { return install(args, Path::new(BACKUP_DIR)) };
+    install(
+        &InstallArgs { etc: dir.clone(), state: dir.clone(), ..args.clone() },
+        &dir.join("backups"),
+    )
 }
 
 /// Installs a node. If its `backup.dir` is `backups`, that is created.
@@ -101,10 +107,15 @@ pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, Node
     let (admin, client) = (Owner::of(&args.etc)?, chatctl_toml(&installed, &args.etc));
     admin.write(&args.etc.join("chatctl.toml"), client.as_bytes(), Access::Public)?;
     admin.write(&file, text.as_bytes(), Access::Public)?;
+    let start = if args.dir.is_some() {
+        format!("Start it:   {PROGRAM} --config {}\n", Site::quote(&file))
+    } else {
+        "Start it now and at boot:   systemctl enable --now holdfast\n\
+         Read its log:               journalctl -u holdfast\n"
+            .to_owned()
+    };
     Ok(format!(
-        "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
-         Start it now and at boot:   systemctl enable --now holdfast\n\
-         Read its log:               journalctl -u holdfast\n",
+        "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n{start}",
         config.node.id,
         config.cluster.name,
         file.display(),

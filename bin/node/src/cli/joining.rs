@@ -20,8 +20,10 @@ mod host;
 pub(crate) mod invite;
 pub(crate) mod join;
 mod local_node;
+mod move_node;
 mod new_node;
 mod readmit;
+pub(crate) mod retire;
 pub(crate) mod setup;
 #[cfg(test)]
 mod tests;

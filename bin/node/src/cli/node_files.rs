@@ -123,6 +123,19 @@ pub(crate) fn rename(from: &Path, to: &Path) -> std::io::Result<()> {
     File::open(to.with_file_name("."))?.sync_all()
 }
 
+/// The first of `PATH.old-1`, `PATH.old-2` and so on that does not exist.
+pub(crate) fn free_name(path: &Path) -> PathBuf {
+    let mut names = (1_u64..).map(|number| path.with_added_extension(format!("old-{number}")));
+    names.find(|it| it.symlink_metadata().is_err()).expect("a name is free")
+}
+
+/// Renames a directory to a free name beside it, and returns that.
+pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf, NodeError> {
+    let kept = free_name(dir);
+    rename(dir, &kept).map_err(NodeError::io("rename", dir))?;
+    Ok(kept)
+}
+
 /// The user and group that own the installed files.
 #[derive(Clone, Copy)]
 pub(crate) struct Owner {

@@ -193,6 +193,10 @@ fn create_cluster(
 /// The old `node.toml`, adapted to a single node in a new directory.
 fn node_toml(config: &Config) -> Result<String, NodeError> {
     let mut table = node_files::copy_config(config, std::slice::from_ref(config.own()))?;
+    // It may name a node that the new cluster does not have.
+    if let Some(cluster) = table.get_mut("cluster").and_then(toml::Value::as_table_mut) {
+        cluster.remove("preferred_survivor");
+    }
     // The new directory has its own CA and metrics token. The other files stay where they are.
     let files = node_files::shared(config)
         .into_iter()

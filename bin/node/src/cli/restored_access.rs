@@ -12,7 +12,7 @@ pub(crate) fn notice(contents: &Contents) -> String {
     let mut text = format!(
         "Repeat any offboarding since {}: suspended and deleted accounts, old passwords, roles and channel \
          memberships are back as they were then.\n\n",
-        time(contents.head.time_us)
+        time(contents.head.time_us.min(host_us()))
     );
     let now_us = host_us();
     let valid = contents.invites.iter().filter(|invite| invite.expires_us > now_us);

@@ -8,12 +8,14 @@
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
 
 use election::NodeId;
-use engine::{config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics};
+use engine::{
+    config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics, site::site,
+};
 use replicated_log::threads::wait_until_free;
 use replication::{Lane, LinkEvent, codec::Packet, quic::Event};
 use tokio::{
     sync::watch,
-    time::{MissedTickBehavior, interval},
+    time::{Instant, Interval, MissedTickBehavior, interval_at},
 };
 
 use super::{SignalAction, Signals, boot, http_options};
@@ -23,6 +25,15 @@ use crate::{certs, certs::NodeCertificate, error::NodeError, run::systemd};
 pub(super) const REMINDER_INTERVAL: Duration = Duration::from_secs(5);
 /// The temporary file that remains after a crash while storing the genesis.
 const STAGED_FILE: &str = "genesis.new";
+
+/// The times at which a node logs what it waits for. One that `invite` has admitted waits only for a moment, and its
+/// operator need not know.
+pub(super) fn reminder() -> Interval {
+    let delay = if site().can_invite { REMINDER_INTERVAL } else { Duration::ZERO };
+    let mut reminder = interval_at(Instant::now() + delay, REMINDER_INTERVAL);
+    reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    reminder
+}
 
 /// The command that admits this node.
 pub(super) fn admission(config: &Config) -> String {
@@ -90,8 +101,7 @@ async fn request_genesis(
         others(config).collect(),
     )?;
     let mut up = BTreeMap::new();
-    let mut reminder = interval(REMINDER_INTERVAL);
-    reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reminder = reminder();
     loop {
         tokio::select! {
                     Some(event) = peer_events.recv() => match event {

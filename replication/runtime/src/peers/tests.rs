@@ -1,6 +1,6 @@
 //! The encoding of reports, and queries over them.
 
-use replication::{Member, Settings};
+use replication::Settings;
 
 use super::{
     checksums::{Agreement, Tally},
@@ -105,7 +105,7 @@ fn reports_are_compatible_across_versions() {
 /// Released nodes decode these bytes, so they never change. New fields are appended.
 #[test]
 fn a_report_has_its_released_bytes() {
-    let config = ClusterConfig::genesis(vec![testkit::member(1)], replication::Settings::default());
+    let config = ClusterConfig::genesis(vec![testkit::member(1)], Settings::default());
     let settings = config.settings;
     let fence = failover::FenceStatus { timeout_ms: Some(9), failures: Vec::new(), drill: None };
     let links = vec![
@@ -160,7 +160,7 @@ fn a_report_has_its_released_bytes() {
     report.extension.runtime_level = 0;
     assert_eq!(Report::decode(&expected.concat()), Some((report, volatile)));
 
-    let settings = replication::Settings {
+    let settings = Settings {
         auto_shrink: true,
         dead_after: Micros(5_000),
         solo_after: Micros(6_000),
@@ -180,7 +180,7 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
         client: String::new(),
     };
     let voters = vec![member(1), member(2)];
-    let config = ClusterConfig::genesis(voters, replication::Settings::default());
+    let config = ClusterConfig::genesis(voters, Settings::default());
     reports.set_own(report().with_spare(1 << 30));
     assert_eq!(
         reports.lacks_space_for(1 << 20, &config),

@@ -53,7 +53,7 @@ impl ConnectError {
                  with the cluster's CA"
             }
             Self::NotYetValid => {
-                "correct the clock of this machine, or of the host with the cluster's CA"
+                "correct the clock of this machine, of that node, or of the host with the cluster's CA"
             }
             Self::WrongHostName => {
                 "use a host name from the certificate in --endpoint or the configuration"

@@ -5,10 +5,11 @@
 
 use std::time::Duration;
 
+use advice::list;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{membership::is_voter, status::join_ids};
+use super::membership::is_voter;
 use crate::{
     Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, fields::StatusFields,
     output::visible_line,
@@ -17,6 +18,7 @@ use crate::{
 /// Long enough for an election, even on a busy machine.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const PEEK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a single node.
 const NODE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -51,6 +53,11 @@ pub(in crate::command) async fn fetch(client: &Client) -> Result<Health, ClientE
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Returns a status if one arrives soon. Unlike [`fetch`], this does not wait for a cluster that is not running.
+pub(in crate::command) async fn peek(client: &Client) -> Option<ClusterStatus> {
+    timeout(PEEK_TIMEOUT, fetch(client)).await.ok()?.ok().map(|health| health.status)
 }
 
 /// Queries every node, after one has reported no leader. `limit` allows for the round trips of a new connection.
@@ -134,11 +141,11 @@ pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outa
         summary(status).filter(|_| partitioned.is_empty() || !status.problems().is_empty())
     {
         let fix = if StatusFields::from(&status.more).needs_recovery {
-            "`node recover` without --force shows what a data directory holds and what may be missing"
+            "see those steps"
         } else if is_down(status) {
-            "chat then resumes automatically, and no acknowledged message is lost"
+            "see the findings above; once those nodes run, chat resumes, and no acknowledged message is lost"
         } else {
-            "check again in a moment"
+            "see the status again in a moment"
         };
         return Some(Outage { what, fix: fix.to_owned() });
     }
@@ -153,29 +160,25 @@ pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outa
         let verb = if partitioned.len() == 1 { "is" } else { "are" };
         format!(
             "{} {verb} running but unreachable from the other nodes: allow UDP on the peer port",
-            nodes(partitioned)
+            advice::nodes(partitioned, "and")
         )
     } else if needed == missing.len() {
-        format!("start {}", nodes(&missing))
+        format!("start {}", advice::nodes(&missing, "and"))
     } else if needed == 1 {
-        format!("start node {}", join_ids(&missing, "or"))
+        format!("start node {}", list(&missing, "or"))
     } else {
-        format!("start any {} of {}", number_word(needed), join_ids(&missing, "and"))
+        format!("start any {} of {}", number_word(needed), list(&missing, "and"))
     };
     Some(Outage { what: format!("{down}, because {}", nodes_are(&missing, "missing")), fix })
 }
 
 /// Formats "node 1 is down" or "nodes 1 and 2 are down".
 pub(super) fn nodes_are(ids: &[u64], what: &str) -> String {
-    format!("{} {} {what}", nodes(ids), is_or_are(ids))
+    format!("{} {} {what}", advice::nodes(ids, "and"), is_or_are(ids))
 }
 
 const fn is_or_are(ids: &[u64]) -> &'static str {
     if ids.len() == 1 { "is" } else { "are" }
-}
-
-fn nodes(ids: &[u64]) -> String {
-    format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, join_ids(ids, "and"))
 }
 
 /// A small number in words.

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use advice::list;
 use clap::Args;
 use comfy_table::{Table, presets};
 
@@ -116,9 +117,15 @@ fn text(status: &ClusterStatus, width: Option<usize>) -> String {
     text
 }
 
-/// Wraps a line at its semicolons, and between words only in a clause that is too long by itself.
+/// Joins a problem and its fix, which is a clause, or the sentences of its steps.
+pub(in crate::command) fn with_fix(problem: &str, fix: &str) -> String {
+    format!("{problem}{} {fix}", if fix.ends_with('.') { '.' } else { ';' })
+}
+
+/// Wraps a line after its sentences and at its semicolons, and between words only in a clause that is too long by itself.
 fn wrap_clauses(line: &str, width: usize) -> String {
-    let mut clauses = line.split_inclusive("; ").map(str::trim_end);
+    let mut clauses =
+        line.split_inclusive(". ").flat_map(|it| it.split_inclusive("; ")).map(str::trim_end);
     let mut text = clauses.next().unwrap_or_default().to_owned();
     for clause in clauses {
         let joined = wrap(&format!("{text} {clause}"), width, INDENT);
@@ -141,7 +148,7 @@ fn copies(status: &ClusterStatus) -> String {
 fn remarks(status: &ClusterStatus) -> Vec<String> {
     let findings = older_nodes::findings(status).into_iter().map(|it| {
         let severity = it.severity.as_deref().unwrap_or("warning");
-        visible_line(&format!("{severity}: {}; {}", it.detail, it.fix))
+        visible_line(&format!("{severity}: {}", with_fix(&it.detail, &it.fix)))
     });
     status.nodes.iter().filter_map(progress).chain(findings).collect()
 }
@@ -220,7 +227,7 @@ pub(in crate::command) fn survives(status: &ClusterStatus) -> String {
         None => return with_down("has no redundancy left".to_owned(), &others(false)),
     };
     if let critical @ [_, ..] = others(true).as_slice() {
-        text.push_str(&format!("; not of node {}", join_ids(critical, "or")));
+        text.push_str(&format!("; not of node {}", list(critical, "or")));
     }
     with_down(text, &others(false))
 }
@@ -235,13 +242,13 @@ fn losses(sets: &[&[u64]], tolerated: &[u64]) -> Option<String> {
     let is_every = sets.iter().all(|set| set.len() == size)
         && sets.len() == combinations(tolerated.len(), size);
     if is_every && tolerated.len() > size {
-        return Some(format!("any {} of {}", number_word(size), join_ids(tolerated, "and")));
+        return Some(format!("any {} of {}", number_word(size), list(tolerated, "and")));
     }
     let each: Vec<String> = sets
         .iter()
         .map(|set| match set {
             [one] => format!("node {one}"),
-            many => format!("nodes {} together", join_ids(many, "and")),
+            many => format!("nodes {} together", list(many, "and")),
         })
         .collect();
     Some(each.join(", or of "))
@@ -249,16 +256,6 @@ fn losses(sets: &[&[u64]], tolerated: &[u64]) -> Option<String> {
 
 fn combinations(from: usize, size: usize) -> usize {
     (0..size).fold(1, |product, step| product * from.saturating_sub(step) / (step + 1))
-}
-
-/// Formats ids as "1, 2 and 3".
-pub(super) fn join_ids(ids: &[u64], word: &str) -> String {
-    let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
-    match texts.split_last() {
-        Some((last, [])) => last.clone(),
-        Some((last, first)) => format!("{} {word} {last}", first.join(", ")),
-        None => String::new(),
-    }
 }
 
 #[cfg(test)]

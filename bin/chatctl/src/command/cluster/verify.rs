@@ -17,7 +17,6 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use self::bodies::Bodies;
-use super::status::join_ids;
 use crate::{
     Client, ClientError, Endpoint, Finding, NodeStatus,
     app::App,
@@ -297,7 +296,7 @@ fn repair_hint(compared: &[NodeResult]) -> String {
 
 fn nodes(ids: &[u64]) -> String {
     let plural = if ids.len() == 1 { "node" } else { "nodes" };
-    format!("{plural} {}", join_ids(ids, "and"))
+    format!("{plural} {}", advice::list(ids, "and"))
 }
 
 #[cfg(test)]

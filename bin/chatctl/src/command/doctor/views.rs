@@ -49,9 +49,11 @@ async fn collect_with(
     let unchecked = running().filter(|node| !views.contains_key(&node.id));
     let unchecked: Vec<_> = unchecked.map(|node| format!("node {}", node.id)).collect();
     let warning = (!unchecked.is_empty()).then(|| {
-        let detail = format!("certificates and backups were not checked on {}", unchecked.join(", "));
-        CheckResult::new("nodes", "cluster", Verdict::Warn, detail)
-            .fix("check that their client URLs lead to them, or pass each node's own address as --endpoint")
+        let detail =
+            format!("certificates and backups were not checked on {}", unchecked.join(", "));
+        CheckResult::new("nodes", "cluster", Verdict::Warn, detail).fix(
+            "see the checks of their URLs above, or pass each node's own address as --endpoint",
+        )
     });
     let view = |(id, status)| NodeView { subject: format!("node {id}"), status };
     (views.into_iter().map(view).collect(), warning)

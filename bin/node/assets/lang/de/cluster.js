@@ -119,6 +119,7 @@ export const CLUSTER = {
   'finding.fence_failed': 'Der Fencing-Befehl von Knoten {id} ist fehlgeschlagen.',
   'finding.fence_timeout_unset': 'Der Fencing-Befehl von Knoten {id} hat kein Zeitlimit.',
   'finding.delay_too_short': 'Eine Failover-Wartezeit ist zu kurz.',
+  'finding.clocks_differ': 'Die Uhren der Knoten weichen voneinander ab. Korrigiere die falsche.',
   'finding.clock_untrusted': 'Die Uhr von Knoten {id} ist gesprungen. Korrigiere sie oder bestätige das Datum.',
   'finding.timestamps_frozen': 'Die Zeitstempel sind eingefroren.',
   'finding.retention_paused': 'Die automatische Löschung pausiert, weil die Uhrzeit unsicher ist. Bestätige das Datum.',

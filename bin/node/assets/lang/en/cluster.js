@@ -119,6 +119,7 @@ export const CLUSTER = {
   'finding.fence_failed': 'The fence command of node {id} has failed.',
   'finding.fence_timeout_unset': 'The fence command of node {id} has no timeout.',
   'finding.delay_too_short': 'A failover delay is too short.',
+  'finding.clocks_differ': 'The clocks of the nodes differ. Correct the wrong one.',
   'finding.clock_untrusted': 'The clock of node {id} has jumped. Correct it, or confirm the date.',
   'finding.timestamps_frozen': 'Timestamps are frozen.',
   'finding.retention_paused': 'Retention is paused because the time is uncertain. Confirm the date.',

@@ -20,10 +20,22 @@ pub struct BackupStatus {
     /// The reason for the last of these failures. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The kind of that failure, if it has steps of its own. Clients get those in a finding.
+    #[serde(skip)]
+    pub(crate) cause: Option<BackupFailure>,
     /// The number of missing or damaged pieces that were written again since the node started.
     pub repaired_pieces: u64,
     /// The file names of the restore points that can no longer be restored, at most 16.
     pub broken_points: Vec<String>,
+}
+
+/// The kind of a failed attempt.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum BackupFailure {
+    /// The disk has too little space.
+    Space,
+    /// The cause is a finding of its own, or ends by itself.
+    Passing,
 }
 
 impl BackupStatus {
@@ -36,6 +48,7 @@ impl BackupStatus {
             size_bytes: None,
             failures: 0,
             error: None,
+            cause: None,
             repaired_pieces: 0,
             broken_points: Vec::new(),
         }

@@ -1,7 +1,7 @@
 //! Findings: the conditions that need an operator, each with its fix. Clients, the metric and the owners' mail all show
 //! this one list.
 //!
-//! `cluster` and `drift` derive findings from the reports that every node has. `host` derives those that only their own
+//! `cluster`, `clocks` and `drift` derive findings from the reports that every node has. `host` derives those that only their own
 //! node can see, and `exchange` carries them to the others.
 //!
 //! Invariants:
@@ -9,11 +9,13 @@
 //! - Members can read the cluster status, so its findings name no person, address or message.
 //! - A text changes only with its condition, because each change is a frame to every browser.
 
+pub(crate) mod clocks;
 pub(crate) mod cluster;
 pub(crate) mod drift;
 pub(crate) mod exchange;
 pub(crate) mod host;
 
+use advice::Advice;
 use serde::{Deserialize, Serialize};
 
 /// The urgency of a finding.
@@ -45,7 +47,7 @@ pub struct NodeFinding {
     pub detail: String,
     /// Its fix, in English.
     pub fix: String,
-    /// The command that `fix` names; null if no single command fixes it.
+    /// The command with which `fix` begins; null unless it has no condition and loses nothing.
     pub command: Option<String>,
 }
 
@@ -84,6 +86,7 @@ codes! {
     FenceFailed "fence_failed" Serious "fence";
     FenceTimeoutUnset "fence_timeout_unset" Notice "fence";
     DelayTooShort "delay_too_short" Notice "settings";
+    ClocksDiffer "clocks_differ" Serious "clock";
     ClockUntrusted "clock_untrusted" Warning "clock";
     TimestampsFrozen "timestamps_frozen" Notice "times";
     RetentionPaused "retention_paused" Serious "expiry";
@@ -129,8 +132,8 @@ impl Code {
         CODES[self as usize].2
     }
 
-    /// Creates a finding about the whole cluster. Its command is the first text between backticks in `fix`.
-    pub(crate) fn finding(self, detail: impl Into<String>, fix: impl Into<String>) -> NodeFinding {
+    /// Creates a finding about the whole cluster.
+    pub(crate) fn finding(self, detail: impl Into<String>, fix: impl Into<Advice>) -> NodeFinding {
         let ((code, severity, check), fix) = (CODES[self as usize], fix.into());
         NodeFinding {
             code: code.to_owned(),
@@ -139,8 +142,8 @@ impl Code {
             failed: false,
             node: None,
             detail: detail.into(),
-            command: fix.split('`').nth(1).map(str::to_owned),
-            fix,
+            command: fix.command().map(str::to_owned),
+            fix: fix.to_string(),
         }
     }
 }
@@ -152,11 +155,6 @@ impl NodeFinding {
 
     pub(crate) fn failed_if(self, failed: bool) -> Self {
         Self { failed, ..self }
-    }
-
-    /// For a fix whose commands are not its first step, and would do harm on their own.
-    pub(crate) fn without_command(self) -> Self {
-        Self { command: None, ..self }
     }
 }
 

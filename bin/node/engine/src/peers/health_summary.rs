@@ -1,12 +1,13 @@
 //! Formats cluster health as one sentence.
 
+use advice::{list, nodes};
 use replicated_log::peers::{
     failover::FailedFence,
     health::{ClusterHealth, SILENT_MS, VoterView},
     problems::NodeProblem,
 };
 
-use crate::program_name::PROGRAM;
+use crate::site::site;
 
 /// Describes the failures that are tolerated, or how to restore chat while it is down.
 pub(crate) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String {
@@ -19,25 +20,13 @@ pub(crate) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String 
     text
 }
 
-/// The recovery instructions for a cluster that cannot elect a leader without a lost disk.
-fn recovery(voter_view: &VoterView) -> String {
-    let lost = nodes(&voter_view.lost_disks, "and");
-    let stopped =
-        voter_view.down.iter().copied().filter(|node| !voter_view.lost_disks.contains(node));
-    let stopped: Vec<u64> = stopped.collect();
-    let start = if stopped.is_empty() {
-        String::new()
-    } else {
-        format!("start {}, which may have newer data; if chat stays down, ", nodes(&stopped, "and"))
-    };
-    let best = voter_view
-        .best_copy
-        .map_or_else(|| "another node".to_owned(), |node| format!("node {node}"));
-    format!(
-        "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Restore the \
-         original data directory if it still exists. Otherwise {start}stop all nodes and run `{PROGRAM} recover \
-         --force --config node.toml` on {best}"
-    )
+/// Describes a cluster that cannot elect a leader without a lost disk.
+fn recovery(VoterView { down, lost_disks, best_copy, .. }: &VoterView) -> String {
+    let stopped = Vec::from_iter(down.iter().copied().filter(|node| !lost_disks.contains(node)));
+    site().outage(&stopped, lost_disks, *best_copy, None).after(format_args!(
+        "chat is down: the disk of {} is lost, and no leader can be elected without it",
+        nodes(lost_disks, "and")
+    ))
 }
 
 fn availability(health: &ClusterHealth, voter_view: &VoterView) -> String {
@@ -165,20 +154,6 @@ fn any_of(sets: &[Vec<u64>], named: &[u64]) -> Option<String> {
         more => more.to_string(),
     };
     (is_every && named.len() > size).then(|| format!("any {count} of {}", list(named, "and")))
-}
-
-pub(super) fn nodes(ids: &[u64], conjunction: &str) -> String {
-    format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, list(ids, conjunction))
-}
-
-/// Formats ids as "1, 2 and 3".
-fn list(ids: &[u64], conjunction: &str) -> String {
-    let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
-    match texts.split_last() {
-        Some((last, [])) => last.clone(),
-        Some((last, first)) => format!("{} {conjunction} {last}", first.join(", ")),
-        None => String::new(),
-    }
 }
 
 #[cfg(test)]

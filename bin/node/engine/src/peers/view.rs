@@ -52,6 +52,9 @@ pub struct ClusterView {
     /// Chat is down and a lost disk is needed to elect a leader: see `holdfast recover`. Absent otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_recovery: bool,
+    /// The running node with the most data. Clients get it in the steps of a recovery.
+    #[serde(skip)]
+    pub best_copy: Option<u64>,
     /// The minimum number of disks that hold an acknowledged write.
     pub copies: usize,
     /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
@@ -226,6 +229,9 @@ pub struct NodeView {
     /// An unconfirmed jump of its clock. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_gap: Option<ClockGap>,
+    /// Its host's clock, if it is reachable. Clients get a difference in a finding.
+    #[serde(skip)]
+    pub host_us: Option<u64>,
     /// Only in release 0.6.0: present from its restart with a clock that was wrong, until the time is confirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_doubt: Option<ClockDoubt>,

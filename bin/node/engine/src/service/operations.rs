@@ -6,5 +6,6 @@ pub(super) mod failover;
 pub(super) mod health;
 mod level_hold;
 pub(super) mod membership;
+mod moving;
 mod time;
 pub mod verify;

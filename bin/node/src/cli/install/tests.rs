@@ -9,6 +9,7 @@ fn create_node(dir: &Path) -> InstallArgs {
     let args = InitArgs::for_test(&dir.join("team"), "--nodes a.example.org").unwrap();
     init::command(&args).unwrap();
     InstallArgs {
+        dir: None,
         node_dir: dir.join("team/node-1"),
         etc: dir.join("etc"),
         state: dir.join("state"),

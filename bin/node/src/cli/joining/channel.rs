@@ -139,6 +139,14 @@ pub(super) async fn dial(endpoint: &Endpoint, address: &HostPort) -> Result<Conn
     Err(error)
 }
 
+/// Checks that a running node is reachable. It refuses this handshake, which shows that packets pass in both directions.
+pub(super) async fn probe(endpoint: &Endpoint, address: &HostPort) -> Result<(), DialError> {
+    match dial(endpoint, address).await {
+        Ok(_) | Err(DialError::Refused) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 /// Sends a request. Returns `None` if the connection breaks before its response.
 pub(super) async fn call(connection: &Connection, request: &Request) -> Option<Response> {
     let (mut send, mut receive) = connection.open_bi().await.ok()?;

@@ -11,6 +11,7 @@ use std::{
     process::Command,
 };
 
+use advice::{Advice, On, Site, When};
 use clap::Args;
 use engine::{
     config::Config,
@@ -32,6 +33,9 @@ use crate::{
     },
     run::{self, Gateways, telemetry},
 };
+
+/// The private keys beside a `node.toml`.
+pub(super) const KEY_FILES: [&str; 3] = [CA_KEY_FILE, SEAL_KEY_FILE, "node.key"];
 
 const UNFINISHED: &str = ".holdfast-unfinished";
 
@@ -71,28 +75,46 @@ impl Host {
         if self.dir.is_some() { "backups" } else { BACKUP_DIR }
     }
 
-    /// Returns the node that this host already has.
-    pub(super) fn node(&self) -> Result<Option<Config>, NodeError> {
+    /// Fails if the packaged service is meant, but out of reach.
+    pub(super) fn check_access(&self) -> Result<(), NodeError> {
         if self.dir.is_none() && !(rustix::process::geteuid().is_root() && self.state().is_dir()) {
             return Err(NodeError::Usage(
                 "install the Holdfast package and run this command with sudo, or pass --dir DIR"
                     .to_owned(),
             ));
         }
+        Ok(())
+    }
+
+    /// Returns the node that this host already has.
+    pub(super) fn node(&self) -> Result<Option<Config>, NodeError> {
+        self.check_access()?;
         let file = self.etc().join("node.toml");
         Ok(file.exists().then(|| Config::read(&file)).transpose()?)
     }
 
     /// The error for a host whose node is not the requested one.
-    pub(super) fn occupied(config: &Config, difference: &str) -> NodeError {
+    pub(super) fn occupied(&self, config: &Config, difference: &str) -> NodeError {
+        self.in_the_way(&describe(config, difference))
+    }
+
+    fn in_the_way(&self, problem: &str) -> NodeError {
+        let retire = self.site().command("retire", &On::Here);
         NodeError::Usage(format!(
-            "{} belongs to node {} of cluster \"{}\" at {}, which {difference}: choose another --dir, or see \
-             /help/operations/install#reusing-a-host on a running node; nothing was changed",
-            config.file.display(),
-            config.node.id,
-            config.cluster.name,
-            config.own().peer
+            "{problem}: choose another --dir, or, if that node is no longer needed, run `{retire}`; nothing was changed"
         ))
+    }
+
+    /// The error for a host whose node has another address than the requested one.
+    pub(super) fn elsewhere(&self, config: &Config, difference: &str) -> NodeError {
+        let advice = self.if_moved().or(When::Otherwise, self.site().retire(On::Here));
+        NodeError::Usage(
+            advice.after(format_args!("{}; nothing was changed", describe(config, difference))),
+        )
+    }
+
+    pub(super) fn if_moved(&self) -> Advice {
+        Advice::default().or(When::Moved(On::Here), self.site().move_node(On::Here))
     }
 
     /// Prepares for a new node. `seal_key` is a file that the node gets anyway, and may already be in its place.
@@ -110,19 +132,16 @@ impl Host {
         let has_run = data.join(LOG_LOCK).exists();
         let earlier = fs::read_to_string(unfinished.join(CREATED)).ok().filter(|_| !has_run);
         let supplied = seal_key.and_then(|path| path.canonicalize().ok());
-        let keys =
-            [CA_KEY_FILE, SEAL_KEY_FILE, "node.key"].map(|name| (name, self.etc().join(name)));
+        let keys = KEY_FILES.map(|name| (name, self.etc().join(name)));
         let mut created = String::new();
         for (name, path) in keys.into_iter().chain([("data", data.clone())]) {
             if name == SEAL_KEY_FILE && supplied.is_some() && path.canonicalize().ok() == supplied {
                 continue;
             }
             if path.exists() && !earlier.iter().flat_map(|it| it.lines()).any(|line| line == name) {
-                return Err(NodeError::Usage(format!(
-                    "{} may belong to an earlier node: move it aside, or see /help/operations/install#reusing-a-host \
-                     on a running node; nothing was changed",
-                    path.display()
-                )));
+                return Err(
+                    self.in_the_way(&format!("{} may belong to an earlier node", path.display()))
+                );
             }
             created.extend([name, "\n"]);
         }
@@ -143,7 +162,8 @@ impl Host {
         .emptied()
     }
 
-    fn lock(&self) -> Result<File, NodeError> {
+    /// Excludes the other commands that change this host's node.
+    pub(super) fn lock(&self) -> Result<File, NodeError> {
         let lock = File::open(self.state()).map_err(NodeError::io("open", self.state()))?;
         if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) {
             return Err(NodeError::InUse { path: self.state().to_path_buf() });
@@ -181,12 +201,29 @@ impl Host {
         self.dir.is_none() && !query().is_ok_and(|status| status.success())
     }
 
-    /// Spells a command of this program for the same place.
-    pub(super) fn command(&self, arguments: &str) -> String {
-        match &self.dir {
-            Some(dir) => format!("{PROGRAM} {arguments} --dir {}", dir.display()),
-            None => format!("sudo {PROGRAM} {arguments}"),
+    /// Stops the packaged service. A node that runs in a terminal must have been stopped there.
+    pub(super) fn stop(&self, config: &Config) -> Result<(), NodeError> {
+        self.stop_service(&["stop"])?;
+        install::check_stopped(&config.node.data_dir)
+    }
+
+    /// Stops the packaged service, also for later boots.
+    pub(super) fn disable(&self) -> Result<(), NodeError> {
+        self.stop_service(&["disable", "--now", "--quiet"])
+    }
+
+    fn stop_service(&self, arguments: &[&str]) -> Result<(), NodeError> {
+        if self.dir.is_none() {
+            let action = "run `systemctl`, which stops the installed node";
+            let stopped = Command::new("systemctl").args(arguments).arg("holdfast").status();
+            stopped.map_err(|source| NodeError::System { action, source })?;
         }
+        Ok(())
+    }
+
+    /// Spells the commands for this place.
+    pub(super) fn site(&self) -> Site {
+        Site::new(PROGRAM.as_str(), self.etc())
     }
 }
 
@@ -230,8 +267,11 @@ impl Staging<'_> {
             None => {}
         }
         let backups = etc.join(self.host.backup_dir());
-        install::install(&InstallArgs { node_dir: node_dir.to_path_buf(), etc, state }, &backups)
-            .map(drop)
+        install::install(
+            &InstallArgs { node_dir: node_dir.to_path_buf(), etc, state, dir: None },
+            &backups,
+        )
+        .map(drop)
     }
 }
 
@@ -245,6 +285,16 @@ impl Drop for Staging<'_> {
             drop(fs::remove_dir(self.host.state()));
         }
     }
+}
+
+fn describe(config: &Config, difference: &str) -> String {
+    let (file, Config { node, cluster, .. }) = (config.file.display(), config);
+    format!(
+        "{file} belongs to node {} of cluster \"{}\" at {}, which {difference}",
+        node.id,
+        cluster.name,
+        config.own().peer
+    )
 }
 
 /// Fails if the node could not listen for clients.

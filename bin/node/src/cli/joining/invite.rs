@@ -5,6 +5,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use advice::On;
 use clap::Args;
 use engine::{
     config::{ClusterNode, Config, HostPort},
@@ -16,6 +17,7 @@ use engine::{
     },
     program_name::PROGRAM,
 };
+use futures_util::future::join_all;
 use quinn::{Connection, Endpoint};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -120,9 +122,19 @@ fn lost_member(args: &InviteArgs, status: &Status) -> Result<Option<Member>, Nod
     let refuse = |problem: String| Err(NodeError::Usage(format!("{problem}; nothing was changed")));
     let at = &args.at;
     match status.member_at(at) {
-        None if args.replace => refuse(format!(
-            "no member has the address {at}: invite it without --replace, and remove the lost node with `chatctl cluster remove`"
-        )),
+        None if args.replace => {
+            let mut absent =
+                status.nodes.iter().filter(|it| !it.reachable).filter_map(Member::listed);
+            if let Some(ClusterNode { id, peer, .. }) = absent.find(|it| it.peer.host == at.host) {
+                return refuse(format!("no member has the address {at}, but node {id} has {peer}"));
+            }
+            let absent =
+                status.nodes.iter().filter(|member| !member.reachable).map(|member| member.id);
+            let advice = args.host.site().replace_elsewhere(absent, &at.to_string());
+            Err(NodeError::Usage(
+                advice.after(format_args!("no member has the address {at}; nothing was changed")),
+            ))
+        }
         None if status.nodes.len() >= VOTERS_MAX => refuse(format!(
             "a cluster has at most {VOTERS_MAX} nodes: first remove one with `chatctl cluster remove`"
         )),
@@ -186,7 +198,7 @@ impl Invitation<'_> {
             "On {}, run `{}` and enter this token. Keep it secret.\nLeave this command running: the token ends with it, \
              or after an hour.\n",
             self.args.at.host,
-            self.args.host.command("join")
+            self.args.host.site().command("join", &On::New)
         ));
         print(&format!("{}\n", token.encode()))
     }
@@ -199,7 +211,7 @@ impl Invitation<'_> {
     ) -> Result<bool, NodeError> {
         match channel::dial(endpoint, &self.args.at).await {
             Ok(connection) => {
-                let result = self.deliver(&connection).await;
+                let result = self.deliver(endpoint, &connection).await;
                 connection.close(0_u32.into(), b"");
                 if result.is_err() {
                     timeout(channel::CLOSE_TIMEOUT, endpoint.wait_idle()).await.unwrap_or_default();
@@ -223,7 +235,11 @@ impl Invitation<'_> {
     }
 
     /// Returns false if the connection breaks.
-    async fn deliver(&self, connection: &Connection) -> Result<bool, NodeError> {
+    async fn deliver(
+        &self,
+        endpoint: &Endpoint,
+        connection: &Connection,
+    ) -> Result<bool, NodeError> {
         let send = async |request: Result<Request, NodeError>| match request {
             Ok(request) => match channel::call(connection, &request).await {
                 Some(Err(failure)) => {
@@ -236,23 +252,26 @@ impl Invitation<'_> {
                 Err(error)
             }
         };
-        Ok(send(self.requirements().await.map(Request::Check)).await?
+        Ok(send(self.requirements(endpoint).await.map(Request::Check)).await?
             && send(self.admit().await.map(Request::Install)).await?)
     }
 
-    async fn requirements(&self) -> Result<Requirements, NodeError> {
+    async fn requirements(&self, endpoint: &Endpoint) -> Result<Requirements, NodeError> {
         let status = self.node.status().await?;
+        // The status lags a failure, and a member that this host cannot reach either is not the new host's fault.
+        let members =
+            status.nodes.iter().filter(|member| member.reachable).filter_map(Member::listed);
+        let probes = members.map(async |ClusterNode { id, peer, .. }| {
+            (id == self.config.node.id || channel::probe(endpoint, &peer).await.is_ok())
+                .then_some(id.0)
+        });
+        let running = join_all(probes).await.into_iter().flatten().collect();
         Ok(Requirements {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             level: status.level,
             time_s: unix_seconds(SystemTime::now()),
             config: self.files(&status, &self.new_node(&status))?.config,
-            running: status
-                .nodes
-                .iter()
-                .filter(|member| member.reachable)
-                .map(|member| member.id)
-                .collect(),
+            running,
         })
     }
 

@@ -26,7 +26,7 @@ use quinn::{Connection, ConnectionError, Endpoint};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{
-    channel::{self, DialError},
+    channel,
     host::{Host, check_client_port},
     new_node, readmit,
 };
@@ -69,10 +69,10 @@ pub(crate) fn command(
     let token = read_token(existing.is_some())?;
     if let Some(config) = &existing {
         if let Some(token) = &token {
-            check_existing(config, token)?;
+            check_existing(host, config, token)?;
         } else if host.is_disabled() {
             // It may be from before a restore, and two such nodes would resume the old cluster.
-            return Err(Host::occupied(config, "is disabled, and no token was entered"));
+            return Err(host.occupied(config, "is disabled, and no token was entered"));
         }
         if token.as_ref().is_none_or(|token| was_used(token, host)) {
             let (id, name) = (config.node.id, &config.cluster.name);
@@ -119,12 +119,12 @@ fn read_token(has_node: bool) -> Result<Option<Token>, NodeError> {
     token.transpose().map_err(|error| NodeError::Usage(format!("{error}; nothing was changed")))
 }
 
-fn check_existing(config: &Config, token: &Token) -> Result<(), NodeError> {
+fn check_existing(host: &Host, config: &Config, token: &Token) -> Result<(), NodeError> {
     if !trusts_authority(config, token.authority).unwrap_or(false) {
-        return Err(Host::occupied(config, "does not trust the CA of the token's cluster"));
+        return Err(host.occupied(config, "does not trust the CA of the token's cluster"));
     }
     if config.own().peer != token.address {
-        return Err(Host::occupied(config, &format!("is not the invited {}", token.address)));
+        return Err(host.elsewhere(config, &format!("is not the invited {}", token.address)));
     }
     Ok(())
 }
@@ -155,7 +155,12 @@ pub(super) async fn receive(
     let listen = PlannedNode::public(NodeId(0), token.address.clone()).listen;
     let endpoint = channel::open(token, Some(SocketAddr::new(listen, token.address.port)))?;
     loop {
-        let connection = accept(&endpoint, token, call_timeout).await?;
+        let connection = match accept(&endpoint, token, call_timeout).await {
+            Err(NodeError::NotReady(silence)) if host.node()?.is_some() => {
+                return Err(NodeError::NotReady(host.if_moved().after(silence)));
+            }
+            accepted => accepted?,
+        };
         while let Ok((mut send, mut receive)) = connection.accept_bi().await
             && let Ok(bytes) = receive.read_to_end(message::BYTES_MAX).await
         {
@@ -213,7 +218,7 @@ async fn accept(
         )
     } else {
         NodeError::NotReady(format!(
-            "`invite` has not called within {} s. Either the token is used or its `invite` has ended, or UDP port {} \
+            "`invite` has not called within {} s: either the token is used or its `invite` has ended, or UDP port {} \
              is blocked, or {} is not this host; nothing was changed",
             call_timeout.as_secs(),
             token.address.port,
@@ -258,7 +263,7 @@ async fn check(
     }
     let existing = host.node()?;
     match &existing {
-        Some(existing) => readmit::check(existing, &config, running)?,
+        Some(existing) => readmit::check(host, existing, &config, running)?,
         None => drop(host.stage(None)?),
     }
     check_client_port(existing.as_ref().unwrap_or(&config).listen.client)?;
@@ -267,10 +272,9 @@ async fn check(
         .nodes
         .iter()
         .filter(|node| running.contains(&node.id.0) && node.id != config.node.id);
-    let probes = members.map(async |node| match channel::dial(endpoint, &node.peer).await {
-        // A node refuses this handshake, which shows that packets pass in both directions.
-        Ok(_) | Err(DialError::Refused) => None,
-        Err(error) => Some(format!("node {} at {}, because {error}", node.id, node.peer)),
+    let probes = members.map(async |node| {
+        let error = channel::probe(endpoint, &node.peer).await.err()?;
+        Some(format!("node {} at {}, because {error}", node.id, node.peer))
     });
     let unreachable: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
     if !unreachable.is_empty() {

@@ -15,11 +15,13 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     NodeError,
-    cli::{local_http, node_files},
+    cli::{local_http, node_files, output::note},
 };
 
 /// The time for which a request is repeated. It covers a restart of the node, and a failover.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// A longer wait is explained.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The part of the cluster status that `invite` needs.
@@ -99,10 +101,13 @@ impl<'a> LocalNode<'a> {
 
     /// All of these requests are idempotent.
     async fn call(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
-        let deadline = Instant::now() + RETRY_TIMEOUT;
+        let (started, mut has_noted) = (Instant::now(), false);
         loop {
             match self.attempt(method, path, body) {
-                Err(NodeError::NotReady(_)) if Instant::now() < deadline => {
+                Err(NodeError::NotReady(_)) if started.elapsed() < RETRY_TIMEOUT => {
+                    if started.elapsed() > SILENCE_MAX && !std::mem::replace(&mut has_noted, true) {
+                        note("Waiting for this host's node, which does not serve yet.");
+                    }
                     sleep(POLL_INTERVAL).await;
                 }
                 result => return result,

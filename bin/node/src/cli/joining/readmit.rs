@@ -31,14 +31,19 @@ use crate::{
 };
 
 /// Checks that the node of `old` can become that of `new`. `running` has the ids of the running members.
-pub(super) fn check(old: &Config, new: &Config, running: &[u64]) -> Result<(), NodeError> {
+pub(super) fn check(
+    host: &Host,
+    old: &Config,
+    new: &Config,
+    running: &[u64],
+) -> Result<(), NodeError> {
     // A member that is running elsewhere has only had the same id. One that is down may be this very node.
     let others = new.cluster.nodes.iter().filter(|it| it.id != new.node.id);
     if let Some(member) =
         others.filter(|it| !running.contains(&it.id.0)).find(|it| it.id == old.node.id)
     {
         let difference = format!("the cluster still has as a member at {}", member.peer);
-        return Err(Host::occupied(old, &difference));
+        return Err(host.occupied(old, &difference));
     }
     let Some(data) = used_dir(&old.node.data_dir)? else { return Ok(()) };
     let device = |path: &Path| fs::metadata(path).map(|it| it.dev()).ok();
@@ -98,9 +103,7 @@ fn node_toml(old: &Config, new: &Config) -> Result<String, NodeError> {
 fn set_data_aside(dir: &Path, owner: Owner) -> Result<(), NodeError> {
     let used = used_dir(dir)?;
     if let Some(used) = &used {
-        let mut names = (1_u64..).map(|number| used.with_added_extension(format!("old-{number}")));
-        let kept = names.find(|it| it.symlink_metadata().is_err()).expect("a name is free");
-        node_files::rename(used, &kept).map_err(NodeError::io("rename", used))?;
+        let kept = node_files::set_aside(used)?;
         note(&format!(
             "The old data is now in {}. Deleted messages stay in it, so delete it when you no longer need it.",
             kept.display()

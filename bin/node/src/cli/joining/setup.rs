@@ -2,6 +2,7 @@
 
 use std::{fs, net::SocketAddr, path::PathBuf};
 
+use advice::On;
 use clap::Args;
 use election::NodeId;
 use engine::{
@@ -15,7 +16,7 @@ use engine::{
 use super::{
     channel,
     host::{Host, check_client_port},
-    new_node,
+    move_node, new_node,
 };
 use crate::{
     NodeError,
@@ -38,7 +39,7 @@ use crate::{
     after_help = format!("The node takes hourly backups. With --dir, it runs in the foreground. Repeating the command finishes an \
     interrupted setup, and starts the node.\n\nExamples:\n  sudo {PROGRAM} setup chat1.example.org --public \
     https://chat.example.org --acme\n  {PROGRAM} setup 192.0.2.1 --dir team\n  sudo {PROGRAM} setup chat1.example.org \
-    --from friday.backup --seal-key seal.key")
+    --from friday.backup --seal-key seal.key\n  sudo {PROGRAM} setup 192.0.2.9 --move")
 )]
 pub(crate) struct SetupArgs {
     /// The name or IP address at which other hosts reach this one, with an optional peer port (default 7410). The
@@ -47,6 +48,9 @@ pub(crate) struct SetupArgs {
     at: HostPort,
     #[command(flatten)]
     host: Host,
+    /// Give this host's node this address instead, and keep its data and its place in the cluster.
+    #[arg(long = "move", conflicts_with_all = ["name", "PublicArgs", "registration", "from"])]
+    is_move: bool,
     /// The cluster's name (default: holdfast, or the name in the backup).
     #[arg(long, value_name = "CLUSTER", value_parser = parse_name)]
     name: Option<String>,
@@ -64,6 +68,9 @@ pub(crate) struct SetupArgs {
 
 /// Runs the command.
 pub(crate) fn command(args: &SetupArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    if args.is_move {
+        return args.host.start(&move_node::prepare(&args.host, &args.at)?, gateways);
+    }
     print(&prepare(args)?)?;
     let config = Config::read(&args.host.etc().join("node.toml"))?;
     args.host.start(&next_steps(&args.host, &config), gateways)
@@ -72,9 +79,9 @@ pub(crate) fn command(args: &SetupArgs, gateways: Gateways<'_>) -> Result<(), No
 /// Creates the node unless it exists, and returns the output.
 pub(super) fn prepare(args: &SetupArgs) -> Result<String, NodeError> {
     let Some(config) = args.host.node()? else { return create(args) };
-    let differs = |difference| Err(Host::occupied(&config, difference));
+    let differs = |difference| Err(args.host.occupied(&config, difference));
     if config.own().peer != args.at {
-        return differs("has another address");
+        return Err(args.host.elsewhere(&config, "has another address"));
     }
     if args.name.as_ref().is_some_and(|name| *name != config.cluster.name) {
         return differs("has another cluster name");
@@ -159,7 +166,8 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
         .map(|it| it.instructions("this host"));
     Ok(format!(
         "Created cluster \"{}\" in {}.\n\n{notices}{}Each node keeps its last 48 hourly backups in {}, so deleted \
-         messages stay there for two days.\n",
+         messages stay there for two days. Copy that directory to another machine regularly, or the backups are lost with \
+         this host.\n",
         plan.name,
         args.host.etc().display(),
         public.unwrap_or_default(),
@@ -199,6 +207,6 @@ fn next_steps(host: &Host, config: &Config) -> String {
         "Save a copy of {} on another machine: restoring a backup needs it.\n{warning}\n{link}\n\
          Add each further host:          {}\n",
         key_path(config).display(),
-        host.command("invite HOST")
+        host.site().command("invite HOST", &On::Here)
     )
 }

@@ -171,6 +171,28 @@ fn setup_is_repeatable_and_never_overwrites_another_node() {
 }
 
 #[test]
+fn a_retired_host_keeps_its_files_and_takes_a_new_node() {
+    let pair = Pair::new();
+    let (dir, at) = (pair.host.etc(), pair.token.address.to_string());
+    let retire = || super::retire::command(&super::retire::RetireArgs { host: pair.host.clone() });
+    for round in 1..=2 {
+        let old = set_up(dir, &at).unwrap();
+        let files = ["seal.key", "ca.key", "ca.pem", "node.toml"];
+        let files = files.map(|name| (name, fs::read(dir.join(name)).unwrap()));
+        let lock = fs::File::create(dir.join("data/LOCK")).unwrap();
+        lock.lock().unwrap();
+        assert!(matches!(retire(), Err(NodeError::InUse { .. })) && old.file.exists());
+        lock.unlock().unwrap();
+
+        let (text, kept) = (retire().unwrap(), dir.join(format!("config.old-{round}")));
+        assert!(text.contains(kept.to_str().unwrap()) && !old.file.exists(), "{text}");
+        assert!(files.iter().all(|(name, bytes)| fs::read(kept.join(name)).unwrap() == *bytes));
+        assert!(dir.join(format!("data.old-{round}/genesis")).exists());
+    }
+    assert!(retire().unwrap().ends_with("has no node.\n"));
+}
+
+#[test]
 fn an_interrupted_restore_does_not_give_up_the_seal_key_that_it_was_passed() {
     let pair = Pair::new();
     let key = pair.host.etc().join("seal.key");

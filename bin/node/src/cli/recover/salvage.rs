@@ -52,7 +52,9 @@ struct SalvagedFile {
 
 /// Runs `node salvage`, and returns its report.
 pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
-    let config = Config::load(&args.config)?;
+    let config = Config::load(
+        &args.dir.as_ref().map_or_else(|| args.config.clone(), |dir| dir.join("node.toml")),
+    )?;
     let marker = marker(&config)?;
     let mut files_dir = args.out.clone().into_os_string();
     files_dir.push(".files");

@@ -1,9 +1,14 @@
 //! The output of `node recover`: the data found, possible losses, alternatives and next steps.
 
-use std::{collections::BTreeMap, fmt::Write as _, path::Path};
+use std::{
+    collections::BTreeMap,
+    fmt::Write as _,
+    path::{Path, absolute},
+};
 
+use advice::{On, Site};
 use election::{Mode, NodeId};
-use engine::{clock::utc, config::Config, program_name::PROGRAM};
+use engine::{clock::utc, config::Config, program_name::PROGRAM, site};
 use replicated_log::datadir::fork_marker::{self, ForkMarker};
 
 use super::survey::Findings;
@@ -64,8 +69,7 @@ pub(super) fn next_steps(
     access: &str,
 ) -> String {
     let (id, dir) = (config.node.id, layout.dir().display());
-    let (node, file) = (layout.node(id), config.file.display());
-    let node = node.display();
+    let (node, site) = (absolute(layout.node(id)).unwrap_or_default(), site::of(config));
     // Suggest an id that the old cluster never used, so that ids in logs are unambiguous.
     let numbers = other_nodes(findings, NodeId(0)).into_iter().chain([id]);
     let next = numbers.map(|node| node.0).max().unwrap_or(0) + 1;
@@ -77,23 +81,27 @@ pub(super) fn next_steps(
         ),
     };
     let (grow, warning) = if crate::certs::ca_key_path(config).exists() {
-        (format!("invite HOST --dir {node}"), String::new())
+        (
+            site.command("invite HOST", &On::Here),
+            format!("Once it runs, delete {dir}, which has copies of its keys.\n"),
+        )
     } else {
         (
-            format!("certs issue --dir {dir} --node {next} HOST"),
+            format!("{PROGRAM} certs issue --dir {dir} --node {next} HOST"),
             crate::cli::init::ca_warning(layout.dir()),
         )
     };
     format!(
         "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
          {access}\
-         Start it:                       {PROGRAM} --config {node}/node.toml\n\
-         Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
-         Add two more nodes, each with:  {PROGRAM} {grow}\n\n\
-         If a service such as systemd starts {file}, point it at the new file.\n\
-         Do not start the old nodes: a quorum of them would resume the old cluster alongside this one.\n\
+         Do not start the old nodes: a quorum of them would resume the old cluster alongside this one. {}\n\n\
+         Sign in as before:              chatctl --config {} login NAME\n\
+         Add two more nodes, each with:  {grow}\n\n\
          {copies}{warning}",
-        config.cluster.name, findings.last.index,
+        config.cluster.name,
+        findings.last.index,
+        site.recovered(&node),
+        Site::quote(&config.file.with_file_name("chatctl.toml")),
     )
 }
 
@@ -184,9 +192,9 @@ fn alternatives(findings: &Findings, me: NodeId) -> Vec<String> {
         Mode::Fenced => {
             points.extend(voters.iter().filter(|voter| **voter != me).map(|other| may_have_continued(*other)));
         }
-        Mode::Pair => points.push(format!("start both {}: together they resume with no data loss", names(&voters))),
+        Mode::Pair => points.push(format!("start both {}: if they elect a leader, no data is lost", names(&voters))),
         Mode::Majority => points.push(format!(
-            "start any {} of {}, on other machines if necessary: they resume with no data loss",
+            "start any {} of {}, on other machines if necessary: if they elect a leader, no data is lost",
             voters.len() / 2 + 1,
             names(&voters)
         )),
@@ -241,16 +249,8 @@ fn nodes_ahead(findings: &Findings, me: NodeId) -> Vec<(NodeId, u64)> {
     nodes_ahead
 }
 
-/// Formats node ids as "nodes 1, 2 and 3".
 fn names(nodes: &[NodeId]) -> String {
-    match nodes {
-        [] => "no node".to_owned(),
-        [one] => format!("node {one}"),
-        [first @ .., last] => {
-            let first: Vec<String> = first.iter().map(ToString::to_string).collect();
-            format!("nodes {} and {last}", first.join(", "))
-        }
-    }
+    advice::nodes(&Vec::from_iter(nodes.iter().map(|node| node.0)), "and")
 }
 
 fn join_truncated(items: impl Iterator<Item = String>) -> String {

@@ -174,7 +174,7 @@ fn corruption_is_reported_with_file_offset_and_advice() {
         "  state     DAMAGED\n",
         "\nfaults\n  seg-00000000000000000001.wal, byte 4608: ",
         "Keep a copy of DIR",
-        "stop node 3, run `node invite HOST --replace`",
+        "If it does not start, follow its last error",
         "node restore FILE",
     ] {
         assert!(text.contains(part), "no {part:?} in\n{text}");
@@ -204,7 +204,7 @@ fn lost_entries_are_named_and_the_rest_is_counted() {
     assert_eq!(found["contents"]["last_index"], 10);
     let (text, _) = data.run_command("verify");
     assert!(text.contains("\nlost entries\n  2 (term 1, acknowledged)\n"), "{text}");
-    assert!(text.contains("stop node 3, run `node invite HOST --replace`"), "{text}");
+    assert!(text.contains("If it does not start, follow its last error"), "{text}");
     let before = fs::read(data.file(FIRST)).unwrap();
     assert_eq!(data.run_command("repair").1, 4);
     assert!(fs::read(data.file(FIRST)).unwrap() == before, "the corrupt file is unchanged");

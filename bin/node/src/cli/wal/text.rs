@@ -254,16 +254,13 @@ fn advice(report: &Report) -> String {
         return "\nNothing is lost, and the node starts. However, the disk returned corrupt data: check or replace it."
             .to_owned();
     }
-    let node =
-        report.identity.as_ref().map_or_else(|| "N".to_owned(), |owner| owner.node.to_string());
     format!(
         "\nNothing was changed. Do not edit these files by hand.\n\
          1. Keep a copy of {}.\n\
          2. In a cluster, start this node: it fetches the lost entries from the others.\n   \
-         If it does not start, {}.\n\
+         If it does not start, follow its last error.\n\
          3. A single-node cluster keeps all that is readable with:\n{}",
         report.path.display(),
-        engine::readmission::of_member(node),
         recovery_steps()
     )
 }

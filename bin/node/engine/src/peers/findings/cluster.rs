@@ -1,17 +1,16 @@
-//! The findings that follow from the nodes' reports: membership, links, disks, checkpoints, clocks and fencing.
+//! The findings that follow from the nodes' reports: membership, links, disks, checkpoints and fencing.
 
+use advice::{Action, Advice, On, When, nodes};
 use replicated_log::peers::{
     ForkView,
     failover::FenceFailure,
     links::{Cause, LinkView},
 };
 
-use super::{Code, NodeFinding};
+use super::{Code, NodeFinding, clocks};
 use crate::{
-    clock::FrozenTimestamps,
-    peers::{ClusterView, NodeView, health_summary::nodes},
-    program_name::PROGRAM,
-    readmission,
+    peers::{ClusterView, NodeView},
+    site::site,
     units::format_size,
 };
 
@@ -25,19 +24,24 @@ pub(crate) fn find(view: &ClusterView) -> Vec<NodeFinding> {
     found.extend(view.forks.iter().map(fork));
     found.extend(view.joiners.iter().map(|id| joiner(view, *id).on(*id)));
     for node in &view.nodes {
-        let all = [absence(view, node), clock(node), speed(node), drain(node)];
+        let all = [absence(view, node), speed(node), drain(node)];
         let all = all.into_iter().flatten().chain(storage(node)).chain(fence(view, node));
         found.extend(all.map(|it| it.on(node.id)));
     }
     found.extend(view.problems.iter().filter(|it| !is_down(it.cause)).map(|it| {
-        let code = if it.cause == Cause::Disk { Code::DiskStalled } else { Code::LinkDown };
-        code.finding(&it.detail, it.fix).on(it.node)
+        if it.cause == Cause::Disk {
+            Code::DiskStalled.finding(&it.detail, Action::RepairDisk.on(it.node)).on(it.node)
+        } else {
+            let fix = Advice::broken_link([it.seen_by, it.node], it.fix);
+            Code::LinkDown.finding(&it.detail, fix).on(it.node)
+        }
     }));
     found.extend(level(view));
-    found.extend(view.times_stand.as_ref().map(frozen));
-    if view.nodes.len() == 2 && view.mode != "fenced" {
-        let fix = format!("add a third with `{PROGRAM} invite HOST`");
-        found.push(Code::TwoNodes.finding("two nodes do not tolerate every single failure", fix));
+    found.extend(clocks::find(view));
+    // A third cannot join while they do not both work.
+    if view.nodes.len() == 2 && view.mode != "fenced" && view.nodes.iter().all(|it| it.reachable) {
+        let detail = "two nodes do not tolerate every single failure";
+        found.push(Code::TwoNodes.finding(detail, site().add_host()));
     }
     found
 }
@@ -56,7 +60,7 @@ fn absence(view: &ClusterView, node: &NodeView) -> Option<NodeFinding> {
     let (id, level) = (node.id, view.level);
     if node.too_old {
         let detail = format!("node {id} is too old for feature level {level}, and cannot rejoin");
-        return Some(Code::NodeTooOld.finding(detail, "upgrade it"));
+        return Some(Code::NodeTooOld.finding(detail, Action::Upgrade.on(id)));
     }
     let problem = view.problems.iter().find(|it| it.node == id);
     let is_explained = problem.is_some_and(|it| !is_down(it.cause))
@@ -66,49 +70,54 @@ fn absence(view: &ClusterView, node: &NodeView) -> Option<NodeFinding> {
         return None;
     }
     let detail = problem.map_or_else(|| format!("node {id} is down"), |it| it.detail.clone());
-    let mut fix = problem.map_or("start it", |it| it.fix).to_owned();
-    if can_admit(view) {
-        fix += &format!(
-            "; if its host is lost, run `{PROGRAM} invite HOST --replace` on another node's host, and \
-             `{PROGRAM} join` on the new one"
-        );
-    }
+    let seen_by =
+        problem.map_or(Some(view.node), |it| (it.cause == Cause::Host).then_some(it.seen_by));
+    let fix = if !can_admit(view) {
+        outage(view, seen_by.map(|seen_by| [seen_by, id]))
+    } else if node.disk.is_none() && node.part != "voter" {
+        Advice::never_joined(id)
+    } else {
+        site().node_down(id, seen_by)
+    };
     Some(Code::NodeDown.finding(detail, fix))
+}
+
+/// The steps while no node can be admitted.
+fn outage(view: &ClusterView, link: Option<[u64; 2]>) -> Advice {
+    let absent = view.nodes.iter().filter(|it| !it.reachable && !view.joiners.contains(&it.id));
+    let mut stopped =
+        Vec::from_iter(absent.map(|it| it.id).filter(|id| !view.lost_disks.contains(id)));
+    stopped.sort_unstable();
+    site().outage(&stopped, &view.lost_disks, view.best_copy, link)
 }
 
 fn joiner(view: &ClusterView, id: u64) -> NodeFinding {
     let (code, what, fix) = if view.nodes.iter().any(|node| node.id == id) {
-        let fix = format!(
-            "if a former host of node {id} is running, stop that; if its disk is lost, {}",
-            readmission::of_empty_member(id)
-        );
-        (Code::DiskLost, "has an empty data directory", fix)
+        (Code::DiskLost, "has an empty data directory", site().empty_member(id, id.into()))
     } else if Some(id) <= view.highest_node_id {
-        let detail = format!("node {id} is running, but is no member, and its id is not new");
-        return Code::NodeWaiting.finding(detail, "stop it: it was probably removed");
+        (Code::NodeWaiting, "is running, but was removed", site().non_member(id, id.into(), None))
     } else {
-        let fix = if readmission::can_invite() {
-            "if you expect it, follow the steps in its log".to_owned()
-        } else {
-            format!(
-                "run `chatctl cluster add {id} --peer HOST:PORT --client URL`, as its log shows"
-            )
-        };
-        (Code::NodeWaiting, "is waiting to be added", fix)
+        let add = format!("run `chatctl cluster add {id}` with the addresses that its log shows");
+        (
+            Code::NodeWaiting,
+            "is waiting to be added",
+            site().non_member(id, id.into(), Some(add.into())),
+        )
     };
-    let fix = if can_admit(view) { &fix } else { "it cannot be admitted while chat is down" };
-    code.finding(format!("node {id} {what}"), fix)
+    code.finding(
+        format!("node {id} {what}"),
+        if can_admit(view) { fix } else { outage(view, None) },
+    )
 }
 
 fn fork(&ForkView { node, index }: &ForkView) -> NodeFinding {
     let detail = format!(
         "node {node} has a forked history: its committed entries differ from the cluster's at index {index}"
     );
-    let fix = format!(
-        "on node {node}, save its messages with `{PROGRAM} salvage`; then {}",
-        readmission::of_member(node)
-    );
-    Code::HistoryForked.finding(detail, fix).on(node).failed_if(true).without_command()
+    Code::HistoryForked
+        .finding(detail, site().forked(node, node.into(), index))
+        .on(node)
+        .failed_if(true)
 }
 
 fn full_disks(view: &ClusterView) -> Option<NodeFinding> {
@@ -129,15 +138,16 @@ fn full_disks(view: &ClusterView) -> Option<NodeFinding> {
     let on_hosts = Vec::from_iter(view.nodes.iter().filter_map(|node| {
         Some(format!("{} on the host of node {}", format_size(node.bytes_to_free?), node.id))
     }));
-    let fix = if on_hosts.is_empty() {
-        "free up disk space, on the host or by deleting channels or files; the node resumes automatically once \
-         more than its reserve is left (storage.reserve_bytes)".to_owned()
+    let how = if on_hosts.is_empty() {
+        "delete other files there, or channels or files in the chat, until more than storage.reserve_bytes is left"
+            .to_owned()
     } else {
         format!(
-            "free up disk space: {}; too little is left there for deleting content to help",
+            "at least {}, where too little is left for deleting content to help",
             on_hosts.join(", ")
         )
     };
+    let fix = Action::FreeSpace(how).on(On::Nodes(full));
     Some(Code::DiskFull.finding(detail, fix).failed_if(rejects_messages))
 }
 
@@ -148,58 +158,47 @@ fn storage(node: &NodeView) -> impl Iterator<Item = NodeFinding> {
             "checkpoints fail their check on node {id}, so its log grows and erasure waits: {}",
             it.reason
         );
-        let fix = "nothing is lost; until then, keep disk space free and keep your older backups";
+        let fix = Advice::wait("nothing is lost, and the node retries, but needs free disk space and your older backups")
+            .or(When::Lasts, Action::Upgrade.on(On::All));
         Code::CheckpointFailing.finding(detail, fix).failed_if(true)
     });
-    let difference = node.checkpoint_warning.as_ref().filter(|_| failure.is_none()).map(|warning| {
-        let fix = "a damaged state is rebuilt automatically, and erasure waits until then. If this lasts, start all \
-                   nodes and run the same version on them; keep your older backups, and report this bug";
-        Code::CheckpointDiffers.finding(format!("node {id} reports that {warning}"), fix)
-    });
+    let difference =
+        node.checkpoint_warning.as_ref().filter(|_| failure.is_none()).map(|warning| {
+            Code::CheckpointDiffers
+                .finding(format!("node {id} reports that {warning}"), Advice::states_differ())
+        });
     let damage = (faulty > 0).then(|| {
         let entries = if faulty == 1 { "entry" } else { "entries" };
         let detail = format!("node {id} cannot read {faulty} {entries} of its log");
-        Code::LogDamaged.finding(detail, "the other nodes repair it, so start any that is down")
+        Code::LogDamaged.finding(
+            detail,
+            Action::Start.on(On::All).then(Advice::wait("the other nodes repair it")),
+        )
     });
     [failure, difference, damage].into_iter().flatten()
-}
-
-/// Release 0.6.0 reports some clock gaps as a doubt.
-fn clock(node: &NodeView) -> Option<NodeFinding> {
-    let doubt = node.clock_doubt.as_ref().map(|it| (&it.with_offset, &it.host));
-    let (from, to) = node.clock_gap.as_ref().map(|it| (&it.from, &it.to)).or(doubt)?;
-    Some(Code::ClockUntrusted.finding(
-        format!("the clock of node {} jumped from {from} to {to}, and is not trusted yet", node.id),
-        "if that time is wrong, correct the clock; if it is right, start another node, run `chatctl cluster \
-         confirm-time --date DATE` as an owner with today's date, or wait 24 hours",
-    ))
-}
-
-fn frozen(FrozenTimestamps { since, until }: &FrozenTimestamps) -> NodeFinding {
-    Code::TimestampsFrozen.finding(
-        format!(
-            "timestamps are frozen: the clocks were ahead and were corrected at {since}; new messages get that \
-             timestamp until {until}"
-        ),
-        "no action needed: messages are still delivered in order and expire by uptime, and timestamps resume \
-         automatically",
-    )
 }
 
 fn speed(node: &NodeView) -> Option<NodeFinding> {
     let is_poor =
         |it: &LinkView| it.rtt_ms > Some(RTT_MS_MAX) || it.loss_percent > Some(LOSS_PERCENT_MAX);
-    (node.links.iter().any(is_poor) || node.fsync_ms > Some(FSYNC_MS_MAX)).then(|| {
-        Code::NodeSlow.finding(
-            format!("a link or the disk of node {} is outside the supported range", node.id),
-            "use hosts with at most 300 ms between them, 2 % loss and 50 ms per fsync",
-        )
-    })
+    let (id, range) = (node.id, "use hosts with at most 300 ms between them and 2 % loss");
+    let (what, fix) = if node.fsync_ms > Some(FSYNC_MS_MAX) {
+        ("the disk", Action::RepairDisk)
+    } else {
+        node.links
+            .iter()
+            .any(is_poor)
+            .then(|| ("a link", Action::RepairNetwork(range.to_owned())))?
+    };
+    Some(
+        Code::NodeSlow
+            .finding(format!("{what} of node {id} is outside the supported range"), fix.on(id)),
+    )
 }
 
 fn drain(&NodeView { id, draining, .. }: &NodeView) -> Option<NodeFinding> {
     draining.then(|| {
-        let fix = format!("restart it, or run `chatctl cluster drain {id} --undo`");
+        let fix = Advice::run(format!("chatctl cluster drain {id} --undo"));
         Code::NodeDrained.finding(format!("node {id} is drained, so it does not lead"), fix)
     })
 }
@@ -211,7 +210,7 @@ fn fence(view: &ClusterView, node: &NodeView) -> Vec<NodeFinding> {
         let detail =
             format!("the fence command of node {id} failed against node {target} ({error})");
         let fix = format!("fix it, then run `chatctl cluster fence {target} --from {id}`");
-        Code::FenceFailed.finding(detail, fix).failed_if(true).without_command()
+        Code::FenceFailed.finding(detail, fix).failed_if(true)
     });
     let unset = fence.timeout_ms.is_none().then(|| {
         Code::FenceTimeoutUnset.finding(
@@ -228,13 +227,20 @@ fn fence(view: &ClusterView, node: &NodeView) -> Vec<NodeFinding> {
 fn level(view: &ClusterView) -> Option<NodeFinding> {
     let level = view.level;
     let (detail, fix) = if view.level_held {
-        (format!("is held at {level}"), "to get new features and give up the rollback,")
+        let release = Advice::run("chatctl cluster release-level");
+        (
+            format!("is held at {level}, without the new features"),
+            release.losing("going back to the previous release"),
+        )
     } else if view.level_awaits.is_empty() {
         return None;
     } else {
-        let absent = nodes(&view.level_awaits, "or");
-        (format!("stays at {level}, because {absent} may hold it"), "start all nodes, or")
+        let (absent, start) = (
+            nodes(&view.level_awaits, "or"),
+            Action::Start.on(On::Nodes(view.level_awaits.clone())),
+        );
+        let fix = start.or(When::Lasts, Advice::run("chatctl cluster release-level"));
+        (format!("stays at {level}, because {absent} may hold it"), fix)
     };
-    let fix = format!("{fix} run `chatctl cluster release-level`");
     Some(Code::LevelHeld.finding(format!("the feature level {detail}"), fix))
 }

@@ -6,17 +6,20 @@ use std::{
     path::PathBuf,
 };
 
+use advice::nodes;
 use ring::hmac;
 use sha2::{Digest as _, Sha256};
 
 use super::{Code, NodeFinding};
 use crate::{
     config::{Acme, Config, Email, Ldap, TlsClient},
-    peers::{ClusterView, NodeView, health_summary::nodes},
+    peers::{ClusterView, NodeView},
     seal::SealKey,
 };
 
 const CHECKSUM_BYTES: usize = 8;
+/// The only key that is compared on its own, and names no file.
+const SURVIVOR_KEY: &str = "cluster.preferred_survivor";
 
 /// The hashes of the settings and files that a node has started with. The name of a file's entry is its key in
 /// `node.toml`, and only its content counts: `join` stores copies under other paths.
@@ -47,6 +50,10 @@ impl SettingHashes {
         let networks = previews.networks.iter().map(ToString::to_string);
         let allowed: BTreeSet<_> = networks.chain(previews.hosts.iter().cloned()).collect();
         let sections = [
+            (
+                SURVIVOR_KEY,
+                config.cluster.preferred_survivor.map(|id| id.to_string()).unwrap_or_default(),
+            ),
             ("email", relay.unwrap_or_default()),
             ("acme", authority.unwrap_or_default()),
             ("ldap", ldap.as_ref().map(describe_ldap).unwrap_or_default()),
@@ -95,17 +102,24 @@ pub(crate) fn find(view: &ClusterView) -> Vec<NodeFinding> {
             settings.entry(name).or_default().entry(checksum).or_default().push(node.id);
         }
     }
-    let drift = settings.into_iter().filter(|(_, groups)| groups.len() > 1).map(|(name, groups)| {
-        // The largest group counts as right, or else the one with the first node.
-        let mut groups = Vec::from_iter(groups.into_values());
-        groups.sort_by(|a, b| b.len().cmp(&a.len()).then(a.cmp(b)));
-        let (usual, odd) = (nodes(&groups[0], "and"), nodes(&groups[1..].concat(), "and"));
-        let what = if name.contains('.') { format!("the file in {name}") } else { format!("[{name}]") };
-        Code::ConfigDrift.finding(
-            format!("{what} differs on {odd} from {usual}"),
-            "make it the same on every host, and run `systemctl restart holdfast` where you changed it",
-        )
-    });
+    let drift =
+        settings.into_iter().filter(|(_, groups)| groups.len() > 1).map(|(name, groups)| {
+            // The largest group counts as right, or else the one with the first node.
+            let mut groups = Vec::from_iter(groups.into_values());
+            groups.sort_by(|a, b| b.len().cmp(&a.len()).then(a.cmp(b)));
+            let (usual, odd) = (nodes(&groups[0], "and"), nodes(&groups[1..].concat(), "and"));
+            let what = if name == SURVIVOR_KEY {
+                name.to_owned()
+            } else if name.contains('.') {
+                format!("the file in {name}")
+            } else {
+                format!("[{name}]")
+            };
+            Code::ConfigDrift.finding(
+                format!("{what} differs on {odd} from {usual}"),
+                "make it the same on every host, and restart each node where you changed it",
+            )
+        });
     seal_keys(view).into_iter().chain(drift).collect()
 }
 

@@ -1,14 +1,17 @@
 //! The findings about the responding node's certificates, backups and memory.
 
-use std::path::Path;
-
+use advice::{Action, Advice, When, nodes};
 use chat::limits::{DAY_US, SECOND_US};
 
 use super::{Code, NodeFinding};
 use crate::{
     clock::utc::from_rfc3339,
-    peers::{ClusterView, acme::AcmeStatus, backup::BackupStatus, health_summary::nodes},
-    program_name::PROGRAM,
+    peers::{
+        ClusterView,
+        acme::AcmeStatus,
+        backup::{BackupFailure, BackupStatus},
+    },
+    site::site,
     units::format_size,
 };
 
@@ -22,9 +25,9 @@ const BACKUP_GRACE_S: u64 = 300;
 const MEMORY_PER_CHECKPOINT_BYTE: u64 = 4;
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 
-/// `dir` is the directory of `node.toml`.
-pub(crate) fn find(view: &ClusterView, dir: &Path, now_us: u64) -> Vec<NodeFinding> {
-    let (id, mut found) = (view.node, expiries(view, dir, now_us));
+/// `host_us` is the clock that has dated the backups.
+pub(crate) fn find(view: &ClusterView, now_us: u64, host_us: u64) -> Vec<NodeFinding> {
+    let (id, mut found) = (view.node, expiries(view, now_us));
     if view.public_certificate.as_ref().is_some_and(|it| !it.chain_complete) {
         found.push(Code::ChainMissing.finding(
             format!("node {id} serves the public certificate without its chain, so some clients reject it"),
@@ -35,13 +38,13 @@ pub(crate) fn find(view: &ClusterView, dir: &Path, now_us: u64) -> Vec<NodeFindi
         let detail = format!("certificate problem on node {id}: {fault}");
         Code::CertificateUnusable.finding(detail, "correct the file; the node retries every 5 s")
     }));
-    found.extend(view.backup.iter().flat_map(|it| backups(id, it, now_us)));
+    found.extend(view.backup.iter().flat_map(|it| backups(id, it, host_us)));
     let acme = view.acme.as_ref().and_then(|it| acme(view, it));
     found.into_iter().map(|it| it.on(id)).chain(acme).collect()
 }
 
 /// The certificates that expire within 30 days.
-pub(crate) fn expiries(view: &ClusterView, dir: &Path, now_us: u64) -> Vec<NodeFinding> {
+pub(crate) fn expiries(view: &ClusterView, now_us: u64) -> Vec<NodeFinding> {
     let id = view.node;
     let ends_within = |time: &str, us| from_rfc3339(time).is_some_and(|at| at < now_us + us);
     let expiry = |what: &str, time: &str| {
@@ -55,11 +58,7 @@ pub(crate) fn expiries(view: &ClusterView, dir: &Path, now_us: u64) -> Vec<NodeF
     ];
     let own = own.into_iter().filter_map(|(time, what)| Some((time.as_ref()?, what))).min();
     let own = own.and_then(|(time, what)| expiry(what, time)).map(|detail| {
-        let fix = format!(
-            "run `{PROGRAM} certs renew --dir {}` on each host, with ca.key beside node.toml; or pass the \
-             directory of `{PROGRAM} init`, and copy each node's .pem files to its host",
-            dir.display()
-        );
+        let fix = site().renew(id.into());
         Code::CertificateExpiring.finding(detail, fix)
     });
     let public = view.public_certificate.as_ref().and_then(|it| {
@@ -88,7 +87,9 @@ fn acme(view: &ClusterView, acme: &AcmeStatus) -> Option<NodeFinding> {
     };
     let Some(error) = &acme.error else {
         let detail = format!("{name} has no certificate yet; {next}");
-        return (!issued).then(|| Code::AcmePending.finding(detail, "wait a minute"));
+        return (!issued).then(|| {
+            Code::AcmePending.finding(detail, Advice::wait("it usually arrives within a minute"))
+        });
     };
     let state =
         if *issued { "has a certificate, but there is a problem" } else { "has no certificate" };
@@ -115,10 +116,14 @@ fn acme(view: &ClusterView, acme: &AcmeStatus) -> Option<NodeFinding> {
     Some(Code::AcmeFailed.finding(detail, fix).failed_if(!issued))
 }
 
+pub(crate) const fn is_backup_current(age_s: u64, every_s: u64) -> bool {
+    age_s <= every_s * 3 / 2 + BACKUP_GRACE_S
+}
+
 fn backups(id: u64, backup: &BackupStatus, now_us: u64) -> Vec<NodeFinding> {
     let last = backup.last_success.as_deref();
     let age_s = last.and_then(from_rfc3339).map(|at_us| now_us.saturating_sub(at_us) / SECOND_US);
-    let is_current = age_s.is_some_and(|age_s| age_s <= backup.every_s * 3 / 2 + BACKUP_GRACE_S);
+    let is_current = age_s.is_some_and(|age_s| is_backup_current(age_s, backup.every_s));
     let (code, state) = match last {
         Some(time) => (Code::BackupOverdue, format!("node {id} has no good backup since {time}")),
         None => (Code::BackupPending, format!("node {id} has no good backup yet")),
@@ -126,11 +131,19 @@ fn backups(id: u64, backup: &BackupStatus, now_us: u64) -> Vec<NodeFinding> {
     let mut found = Vec::new();
     if let Some(error) = &backup.error {
         let detail = format!("{state}; the last attempt failed: {error}");
-        let fix = "correct the cause; the node retries at least once an hour";
+        let retry = Advice::wait("the node retries, at least once an hour");
+        let fix = match backup.cause {
+            Some(BackupFailure::Space) => {
+                Action::FreeSpace("delete other files, or lower backup.keep".to_owned())
+                    .on(id)
+                    .then(retry)
+            }
+            Some(BackupFailure::Passing) => retry,
+            None => Advice::from("correct that cause").then(retry),
+        };
         found.push(Code::BackupFailed.finding(detail, fix).failed_if(!is_current));
     } else if !is_current {
-        let fix =
-            "one is in progress; if this persists, check that the disk of backup.dir responds";
+        let fix = Advice::wait("one is in progress").or(When::Lasts, Action::RepairDisk.on(id));
         found.push(code.finding(state, fix));
     }
     if let count @ 1.. = backup.repaired_pieces {

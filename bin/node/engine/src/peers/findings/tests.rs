@@ -1,6 +1,6 @@
 //! The findings that follow from a cluster status, and their exchange.
 
-use std::{fs, path::Path, time::Instant};
+use std::{fs, time::Instant};
 
 use chat::limits::{DAY_US, SECOND_US};
 use replicated_log::peers::{
@@ -30,7 +30,7 @@ fn healthy() -> ClusterView {
 }
 
 fn find(view: &ClusterView, now_us: u64) -> Vec<NodeFinding> {
-    let of_host = host::find(view, Path::new("/etc/holdfast"), now_us);
+    let of_host = host::find(view, now_us, now_us);
     [cluster::find(view), of_host, drift::find(view)].concat()
 }
 
@@ -59,25 +59,54 @@ fn every_code_is_in_the_manual_and_the_web_client() {
 }
 
 #[test]
-fn an_absent_node_has_one_finding_whose_command_can_work() {
+fn an_absent_node_has_one_finding_whose_steps_can_work() {
+    let fixes = |view: &ClusterView| Vec::from_iter(find(view, 0).into_iter().map(|it| it.fix));
     let mut view = healthy();
     assert_eq!(codes(&view, 0), "");
     // The report of node 2 is late.
     (view.serves, view.nodes[2].reachable) = (false, false);
-    assert_eq!(commands(&view), ["node invite HOST --replace"]);
+    view.nodes[2].part = "learner";
+    assert!(fixes(&view)[0].contains("chatctl cluster remove 3"), "it has never joined");
+    view.nodes[2].disk = Some("07".to_owned());
+    assert!(
+        fixes(&view)[0].starts_with("Start node 3")
+            && fixes(&view)[0].contains("invite HOST --replace")
+    );
     for (cause, code) in [(Cause::Host, "node_down:3"), (Cause::Udp, "link_down:3")] {
         let problem = NodeProblem { node: 3, seen_by: 1, cause, detail: String::new(), fix: "" };
         assert_eq!(codes(&ClusterView { problems: vec![problem], ..view.clone() }, 0), code);
     }
-    view.joiners = vec![3, 7];
-    assert_eq!(commands(&view), ["node invite HOST --replace"]);
-    for (highest, fix) in [(6, "follow the steps in its log"), (7, "stop it")] {
-        view.highest_node_id = Some(highest);
-        assert!(find(&view, 0)[1].fix.contains(fix), "{fix}");
-    }
+    (view.joiners, view.highest_node_id) = (vec![3, 7], Some(7));
+    assert!(fixes(&view)[0].contains("invite HOST --replace"));
+    assert!(
+        fixes(&view)[1]
+            .starts_with("If the host of node 7 should not be in the cluster, run `sudo")
+    );
+    assert!(commands(&view).is_empty(), "none is harmless on its own");
     (view.needs, view.nodes[1].reachable) = (vec![vec![2]], false);
     assert_eq!(codes(&view, 0), "disk_lost:3 node_waiting:7 node_down:2");
-    assert!(commands(&view).is_empty());
+    assert!(
+        fixes(&view).iter().all(|fix| fix.starts_with("Start node 2") && !fix.contains("invite"))
+    );
+}
+
+#[test]
+fn two_clocks_that_differ_are_both_named_and_not_called_corrected() {
+    let mut view = healthy();
+    view.nodes.pop();
+    view.times_stand = Some(FrozenTimestamps { since: "Monday".into(), until: "Friday".into() });
+    let mut first_after = |slow_s: u64| {
+        (view.nodes[0].host_us, view.nodes[1].host_us) =
+            (Some(DAY_US), Some(DAY_US - slow_s * SECOND_US));
+        find(&view, 0).remove(0)
+    };
+    assert_eq!(first_after(300).code, "timestamps_frozen");
+    assert_eq!(first_after(301).code, "clocks_differ");
+    assert_eq!(
+        first_after(20 * 3_600 - 1).detail,
+        "the clock of node 2 is 20 hours behind that of node 1"
+    );
+    assert_eq!(codes(&view, 0), "clocks_differ two_nodes");
 }
 
 #[test]
@@ -93,7 +122,7 @@ fn running_nodes_report_their_conditions() {
         codes(&view, 0),
         "node_drained:1 node_slow:2 log_damaged:2 timestamps_frozen two_nodes"
     );
-    assert_eq!(commands(&view), ["chatctl cluster drain 1 --undo", "node invite HOST"]);
+    assert_eq!(commands(&view), ["chatctl cluster drain 1 --undo", "sudo node invite HOST"]);
     assert!(
         find(&view, 0)[3].detail.ends_with("Monday; new messages get that timestamp until Friday")
     );
@@ -126,7 +155,7 @@ fn the_node_certificate_and_the_ca_name_their_renewal_for_thirty_days() {
         assert_eq!(codes(&view, 0), "");
         let [found] = find(&view, 1).try_into().unwrap();
         assert!(found.detail.starts_with(what), "{found:?}");
-        assert_eq!(found.command.unwrap(), "node certs renew --dir /etc/holdfast");
+        assert_eq!(found.command.unwrap(), "sudo node certs renew --dir /etc/holdfast");
     }
 }
 

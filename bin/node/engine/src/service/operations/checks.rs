@@ -4,11 +4,11 @@ mod team;
 mod watch;
 
 use std::{
-    path::PathBuf,
     sync::{MutexGuard, PoisonError},
     time::Instant,
 };
 
+use advice::{Action, Advice, On};
 use chat::{Role, State, Usage, limits::SECOND_US};
 use election::Micros;
 use replicated_log::{addresses::differences, check::Memory as _, threads::memory::HostMemory};
@@ -16,10 +16,11 @@ use tokio::task::spawn_blocking;
 use wal::IndexSet;
 
 use crate::{
+    clock::host_us,
     peers::findings::{Code, NodeFinding, cluster, drift, exchange::HostReports, host},
     program_name::PROGRAM,
     service::{Caller, ClusterView, ReadError, RequestContext, Service, ServiceError},
-    wording,
+    site::site,
 };
 
 /// The lost entries that a report describes.
@@ -27,13 +28,12 @@ const DESCRIBED_MAX: usize = 8;
 /// The use of a fixed limit at which the warning begins.
 const USED_PERCENT_MAX: usize = 80;
 const MAIL_WAIT_US_MAX: u64 = 600 * SECOND_US;
-const CONFIRM_TIME: &str =
-    "as an owner, run `chatctl cluster confirm-time --date DATE` with today's date";
 
 /// The inputs of the findings that [`Service::watch_findings`] keeps current.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
-    config_dir: PathBuf,
+    /// The node is about to store its new address.
+    pub(super) is_moving: bool,
     /// The result of the last [`Service::scan`].
     scanned: Vec<NodeFinding>,
     reports: HostReports,
@@ -58,7 +58,7 @@ impl RequestContext {
 }
 
 impl Service {
-    fn checks(&self) -> MutexGuard<'_, Checks> {
+    pub(super) fn checks(&self) -> MutexGuard<'_, Checks> {
         self.shared.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -97,7 +97,13 @@ impl Service {
         let delays = [("dead_after", settings.dead_after), ("solo_after", settings.solo_after)];
         let low = core.storage.room_under_pressure.map(|_| {
             let detail = "a node's disk is nearly full, so each account has a daily quota";
-            Code::DiskLow.finding(detail, "free up disk space on that host, or enlarge its disk")
+            Code::DiskLow.finding(
+                detail,
+                Action::FreeSpace(
+                    "wherever little is left, delete other files or enlarge the disk".to_owned(),
+                )
+                .on(On::All),
+            )
         });
         delays
             .into_iter()
@@ -110,10 +116,14 @@ impl Service {
     fn own_findings(&self, view: &ClusterView, for_admin: bool) -> Vec<NodeFinding> {
         let (parts, id) = (&self.inner, view.node);
         let (config, now_us) = (parts.core.borrow().clone().config, parts.clock.cluster_time_us());
-        let mut found = host::find(view, &self.checks().config_dir, now_us);
+        let mut found = host::find(view, now_us, host_us());
         found.extend_from_slice(&self.checks().scanned);
-        found.extend(differences(&parts.addresses, &config).into_iter().map(|it| {
-            Code::AddressChanged.finding(it.to_string(), wording::address_fix(it)).on(id)
+        // The entries of other nodes are only hints for dialing. A node that is catching up has outdated addresses.
+        let is_settled = !self.checks().is_moving && self.can_serve();
+        let moved =
+            differences(&parts.addresses, &config).into_iter().find(|it| it.node == parts.me);
+        found.extend(moved.filter(|_| is_settled).map(|it| {
+            Code::AddressChanged.finding(it.to_string(), site().move_node(id.into())).on(id)
         }));
         found.extend(self.recheck_finding(for_admin));
         let (lost, is_leader) = (parts.history.lost(), self.is_leader());
@@ -124,8 +134,9 @@ impl Service {
         }));
         found.extend(self.retention_finding(&state, is_leader));
         found.extend(view.retention_overdue_h.map(|hours| {
-            let fix = format!("downtime does not count: to catch up, {CONFIRM_TIME}");
-            Code::RetentionOverdue.finding(format!("retention is overdue by {hours} h"), fix)
+            let detail =
+                format!("retention is overdue by {hours} h, because downtime does not count");
+            Code::RetentionOverdue.finding(detail, Advice::confirm_date())
         }));
         if self.mailer().is_ok() {
             let oldest_us = state.waiting_mails(now_us).next().map(|(_, mail)| mail.created_us);
@@ -154,15 +165,16 @@ impl Service {
             let detail = "no date is confirmed: existing messages and files expire only after a whole period of uptime";
             return self
                 .awaits_confirmation(state)
-                .then(|| Code::RetentionUnconfirmed.finding(detail, CONFIRM_TIME));
+                .then(|| Code::RetentionUnconfirmed.finding(detail, Advice::confirm_date()));
         }
         if state.uncertain_since_us().is_some() {
             let detail = "release 0.6.0 has left the time uncertain: newer messages do not expire, and no undo period ends";
-            return Some(Code::RetentionPaused.finding(detail, CONFIRM_TIME));
+            return Some(Code::RetentionPaused.finding(detail, Advice::confirm_date()));
         }
         let detail = "below feature level 17, retention waits for a whole period after each restart of the leader";
-        (is_leader && self.awaits_confirmation(state))
-            .then(|| Code::RetentionUnconfirmed.finding(detail, CONFIRM_TIME).on(self.inner.me.0))
+        (is_leader && self.awaits_confirmation(state)).then(|| {
+            Code::RetentionUnconfirmed.finding(detail, Advice::confirm_date()).on(self.inner.me.0)
+        })
     }
 }
 
@@ -191,7 +203,7 @@ fn damage(id: u64, lost: &str, is_single_node: bool) -> NodeFinding {
         "{first}keep your last complete backup, and have each such message deleted by its author or with `chatctl delete \
          --everyone ID`. `{PROGRAM} recover` copies all other data to a new disk"
     );
-    Code::ContentDamaged.finding(detail, fix).on(id).failed_if(true).without_command()
+    Code::ContentDamaged.finding(detail, fix).on(id).failed_if(true)
 }
 
 /// Older releases accepted delays that the heartbeat cannot support.
@@ -199,7 +211,7 @@ fn short_delay(name: &str, delay: Micros, least: Micros) -> Option<NodeFinding> 
     (delay < least).then(|| {
         Code::DelayTooShort.finding(
             format!("{name} is {} ms, so healthy nodes can count as failed", delay.0 / 1_000),
-            format!("run `chatctl cluster set {name} {}ms`, or choose more", least.0 / 1_000),
+            Advice::run(format!("chatctl cluster set {name} {}ms", least.0 / 1_000)),
         )
     })
 }
@@ -207,11 +219,12 @@ fn short_delay(name: &str, delay: Micros, least: Micros) -> Option<NodeFinding> 
 fn mail_queue(is_paused: bool, waited_us: u64) -> Option<NodeFinding> {
     if is_paused {
         let detail = "e-mail is paused, as it is after a restore, so owners get no alerts";
-        let fix = "to resume, run `chatctl admin settings --email on`";
+        let fix = Advice::run("chatctl admin settings --email on");
         return Some(Code::MailPaused.finding(detail, fix));
     }
     (waited_us > MAIL_WAIT_US_MAX).then(|| {
-        let fix = "run `chatctl admin email` for the relay's response";
+        let fix =
+            Advice::run("chatctl admin email").then("correct the cause in the relay's response");
         Code::MailDelayed.finding("a mail has waited for more than 10 minutes", fix)
     })
 }

@@ -2,6 +2,7 @@
 
 use std::sync::{MutexGuard, PoisonError};
 
+use advice::{Advice, On};
 use election::{Index, NodeId};
 use replicated_log::{node::corruption, peers::links::Cause, threads::system_time::format_time};
 
@@ -9,9 +10,9 @@ use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
     peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
-    readmission,
     seal::key_name,
     service::{RequestContext, Service, ServiceError, error::Kind},
+    site::site,
 };
 
 /// The client port of another member.
@@ -124,26 +125,39 @@ impl Service {
         configured.map_or(logged, |(_, url)| url).to_owned()
     }
 
+    /// Whether a leader is sending this node its data. The node learns that it is a member only from that.
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        let has_leader = self.inner.core.borrow().leader.is_some();
+        has_leader || self.inner.history.is_transferring()
+    }
+
     /// Returns admission instructions if this node has not been admitted yet.
     #[must_use]
     pub fn awaits_admission(&self) -> Option<String> {
+        let is_catching_up = self.is_catching_up();
         let (me, admission, core) =
             (self.inner.me, &self.inner.admission, self.inner.core.borrow());
         let is_id_taken = core.config.member(me).is_some();
         core.is_joining.then(|| {
-            if let Some(down) = &core.down {
+            if is_catching_up {
+                format!("node {me} was admitted, and is copying the data")
+            } else if let Some(down) = &core.down {
                 // Admission needs a leader.
                 format!("node {me} cannot be admitted while {down}")
             } else if is_id_taken {
-                format!(
-                    "node {me} waits to be admitted: the cluster knows it with another disk; if this lasts and that one \
-                     is lost, {}",
-                    readmission::of_empty_member(me)
-                )
-            } else if let Some(steps) = readmission::of_non_member() {
-                format!("node {me} waits to be admitted; if this lasts and it should be a member, {steps}")
+                let problem = format!(
+                    "node {me} waits to be admitted: the cluster knows it with another disk"
+                );
+                site().empty_member(me.0, On::Here).after(problem)
             } else {
-                format!("node {me} waits to be admitted: `{admission}`")
+                // The node knows only the founders, so the cluster may have it as a member.
+                let advice = if site().can_invite {
+                    site().former_disk(me.0)
+                } else {
+                    site().non_member(me.0, On::Here, Some(Advice::run(admission)))
+                };
+                advice.after(format_args!("node {me} waits to be admitted"))
             }
         })
     }

@@ -1,6 +1,7 @@
 //! The bots, mails, sign-ins and invites that do not work. These findings come from the state, so all nodes agree.
 //! They name people, so they are not in the cluster status.
 
+use advice::Advice;
 use chat::{
     AccountId, State,
     bots::BotView,
@@ -88,7 +89,7 @@ fn findings(
         all.by_ref().take(NAMED_MAX).map(|(detail, fix)| code.finding(detail, fix)).collect();
     let more = all.count();
     named.extend((more > 0).then(|| {
-        code.finding(format!("{more} more problems with {}", code.check()), format!("run `{list}`"))
+        code.finding(format!("{more} more problems with {}", code.check()), Advice::run(list))
     }));
     named
 }

@@ -1,6 +1,6 @@
 //! The periodic part of the findings: the costly checks, the broadcast to the other nodes, and the log.
 
-use std::{path, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::{
@@ -31,9 +31,6 @@ impl Service {
         peers: mpsc::Sender<Bytes>,
         mut stop: watch::Receiver<bool>,
     ) {
-        let file = path::absolute(&config.file).unwrap_or_default();
-        let dir = file.parent().unwrap_or(&file);
-        dir.clone_into(&mut self.checks().config_dir);
         let settings = SettingHashes::read(&config);
         let (mut scan_at, mut log_at, mut logged) = (Instant::now(), Instant::now(), Vec::new());
         loop {
@@ -57,10 +54,10 @@ impl Service {
             drop(peers.try_send(packet));
 
             // A failure is logged where it occurs, but nothing occurs before an expiry.
-            let expiries = host::expiries(&view, dir, self.inner.clock.cluster_time_us());
+            let expiries = host::expiries(&view, self.inner.clock.cluster_time_us());
             if expiries != logged || log_at <= Instant::now() {
                 for found in &expiries {
-                    tracing::warn!(code = found.code, "{}: {}", found.detail, found.fix);
+                    tracing::warn!(code = found.code, "{}. {}", found.detail, found.fix);
                 }
                 (logged, log_at) = (expiries, Instant::now() + LOG_INTERVAL);
             }
