@@ -359,6 +359,12 @@ pub struct AuditView {
 }
 
 impl State {
+    /// The time of the oldest entry in the audit log. The team has existed at least since then.
+    #[must_use]
+    pub fn oldest_audit_us(&self) -> Option<u64> {
+        self.audit.values().next().map(|entry| entry.time_us)
+    }
+
     pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
         let is_member = self.account_known(by).role == Role::Member;
         if self.level >= LEVEL_7 && is_member && action.is_open_to_members() {

@@ -6,6 +6,7 @@
 //! - all file access is on a thread of its own, so a hung network mount delays neither requests nor shutdown.
 
 mod directory;
+mod former;
 mod incremental;
 mod pieces;
 #[cfg(test)]
@@ -30,15 +31,21 @@ use tokio::{
 };
 
 use self::{
-    directory::{BackupFile, Directory},
+    directory::{BackupFile, Directory, cluster_prefix},
+    former::Team,
     pieces::{Broken, Inventory, Turn},
     writer::Written,
 };
 use crate::{
-    clock::{host_us, utc::rfc3339_seconds},
+    clock::{
+        host_us,
+        utc::{from_rfc3339, rfc3339_seconds},
+    },
     config::Config,
     file_error::{FileError, chain},
     fold::LiveError,
+    genesis::Genesis,
+    peers::{backup::BackupFailure, findings::host::is_backup_current},
     service::{BackupStatus, ReadError, Service},
     units::format_size,
 };
@@ -46,6 +53,7 @@ use crate::{
 /// An attempt waits this long for a quorum, which covers a restart or an election.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const AGE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The delay after the first failure. It doubles with each further one.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(5);
 const RETRY_DELAY_MAX: Duration = Duration::from_hours(1);
@@ -67,7 +75,7 @@ enum ScheduledError {
     #[error("backup.dir leads into node.data_dir; choose a directory elsewhere")]
     InsideDataDir,
     #[error(
-        "backup.dir has {} free, and backups leave {} unused; free some space or lower backup.keep",
+        "backup.dir has {} free, and backups leave {} unused",
         format_size(*.free),
         format_size(*.floor)
     )]
@@ -134,14 +142,20 @@ impl Service {
             drop(timeout(QUORUM_TIMEOUT, is_reached).await);
         }
         loop {
-            match clean(dir.clone(), config.clone(), store).await {
+            match self.clean(dir.clone(), config.clone(), store).await {
                 Ok(broken) => record_broken(&mut status, &broken),
                 // The attempt's own error explains more. At startup, the first attempt reports an unusable directory.
                 Err(_) if status.error.is_some() || status.last_success.is_none() => {}
                 Err(error) => record_failure(&mut status, &error),
             }
             *self.backup_status() = Some(status.clone());
-            sleep_until(due).await;
+            let newest_s =
+                status.last_success.as_deref().and_then(from_rfc3339).map(|us| us / SECOND_US);
+            let newest_s = newest_s.filter(|_| status.error.is_none());
+            wait_until_due(due, every, || {
+                newest_s.map(|it| (host_us() / SECOND_US).saturating_sub(it))
+            })
+            .await;
             let started = Instant::now();
             match self.attempt(dir.clone(), config.clone(), store).await {
                 Ok(Written { file, index, added_bytes, repaired_pieces, loss, rotation }) => {
@@ -263,21 +277,50 @@ impl Service {
         })
         .await
     }
+
+    /// Deletes surplus backups and the pieces that nothing needs any more. Returns the broken restore points.
+    async fn clean(
+        &self,
+        dir: PathBuf,
+        config: Config,
+        store: StoreId,
+    ) -> Result<Vec<Broken>, ScheduledError> {
+        let view = self.cluster();
+        let others =
+            Vec::from_iter(view.nodes.iter().map(|it| it.id).filter(|id| *id != view.node));
+        // A node that is catching up may not know all members.
+        let since_us = self.inner.fold.state().oldest_audit_us().filter(|_| self.can_serve());
+        on_thread(move |is_cancelled| {
+            lower_priority();
+            let directory = Directory::open(dir, &config, store)?;
+            directory.rotate()?;
+            let broken =
+                Inventory::take(&directory, None, is_cancelled)?.clean(&directory, is_cancelled)?;
+            // A founder has had no earlier disk in its team.
+            let genesis = Genesis::load(&config.node.data_dir)?.filter(|it| it.joined);
+            if let Some((genesis, since_us)) = genesis.zip(since_us) {
+                let (prefix, highest_id) =
+                    (cluster_prefix(&genesis), view.highest_node_id.unwrap_or(0));
+                former::rotate(
+                    &directory,
+                    &Team { prefix, others, highest_id, since_us },
+                    is_cancelled,
+                )?;
+            }
+            Ok(broken)
+        })
+        .await
+    }
 }
 
-/// Deletes surplus backups and the pieces that nothing needs any more. Returns the broken restore points.
-async fn clean(
-    dir: PathBuf,
-    config: Config,
-    store: StoreId,
-) -> Result<Vec<Broken>, ScheduledError> {
-    on_thread(move |is_cancelled| {
-        lower_priority();
-        let directory = Directory::open(dir, &config, store)?;
-        directory.rotate()?;
-        Inventory::take(&directory, None, is_cancelled)?.clean(&directory, is_cancelled)
-    })
-    .await
+/// Waits until `due`, or until the newest backup is overdue by its age in seconds. That comes first after a clock was
+/// corrected, or a laptop has slept.
+async fn wait_until_due(due: Instant, every: Duration, age_s: impl Fn() -> Option<u64>) {
+    while Instant::now() < due
+        && age_s().is_none_or(|age_s| is_backup_current(age_s, every.as_secs()))
+    {
+        sleep_until(due.min(Instant::now() + AGE_POLL_INTERVAL)).await;
+    }
 }
 
 fn lower_priority() {
@@ -327,6 +370,28 @@ fn record_broken(status: &mut BackupStatus, broken: &[Broken]) {
 }
 
 fn record_failure(status: &mut BackupStatus, error: &ScheduledError) {
+    status.cause = match error {
+        ScheduledError::NoSpace { .. } => Some(BackupFailure::Space),
+        ScheduledError::File(FileError::Io { source, .. })
+            if source.kind() == io::ErrorKind::StorageFull =>
+        {
+            Some(BackupFailure::Space)
+        }
+        ScheduledError::NoQuorum(_)
+        | ScheduledError::Interrupted
+        | ScheduledError::Unverified(_, CheckError::Outvoted | CheckError::Unreproduced) => {
+            Some(BackupFailure::Passing)
+        }
+        ScheduledError::NoDirectory(_)
+        | ScheduledError::InsideDataDir
+        | ScheduledError::File(_)
+        | ScheduledError::UnreadablePoint(_)
+        | ScheduledError::Unverified(..)
+        | ScheduledError::Incomplete(_)
+        | ScheduledError::Snapshot(_)
+        | ScheduledError::Body(_)
+        | ScheduledError::Thread(_) => None,
+    };
     let error = chain(error);
     // An outage would otherwise repeat the same line every few seconds.
     if status.error.as_ref() != Some(&error) {

@@ -15,8 +15,8 @@
 //!
 //! Invariants:
 //! - the newest complete backup is never deleted;
-//! - only files with this cluster's, node's and store's id are deleted. So the directory can be shared, and a team
-//!   that starts empty from the same genesis never deletes the backups of the lost one;
+//! - only files with this cluster's, node's and store's id are deleted here, so the directory can be shared. `former`
+//!   deletes those of earlier stores;
 //! - the sequence number orders the files, so a wrong clock never makes the newest backup look old.
 
 use std::{
@@ -96,12 +96,16 @@ impl Directory {
         let genesis = Genesis::load(data_dir)?.ok_or_else(|| {
             FileError::io("open", Genesis::path(data_dir))(io::ErrorKind::NotFound.into())
         })?;
-        let (name, id, node) = (&genesis.cluster_name, genesis.cluster.0 >> 96, config.node.id.0);
         let is_shared = shares_space(&path, data_dir).map_err(FileError::io("open", &path))?;
         let (free_bytes, total_bytes) = measure(data_dir)?;
         let directory = Self {
             path,
-            prefix: format!("{name}-{id:08x}-node{node}-{:08x}-", store.0 >> 96),
+            prefix: format!(
+                "{}{}-{:08x}-",
+                cluster_prefix(&genesis),
+                config.node.id,
+                store.0 >> 96
+            ),
             keep: size(config.backup.keep),
             floor_bytes: if is_shared {
                 data_disk_floor(&config.storage, free_bytes, total_bytes)
@@ -167,26 +171,30 @@ impl Directory {
         time_s: i64,
         bytes: u64,
     ) -> Result<BackupFile, ScheduledError> {
-        let unverified = |suffix| self.path.join(format!("{}unverified{suffix}", self.prefix));
         let rename = |path: &Path| {
             fs::rename(temporary, path).map_err(FileError::io("create", path))?;
             sync_directory(&self.path)
         };
         if let Verdict::Failed(error) = verdict {
-            rename(&unverified(suffix))?;
-            return Err(ScheduledError::Unverified(unverified(suffix), error));
+            rename(&self.unverified(suffix))?;
+            return Err(ScheduledError::Unverified(self.unverified(suffix), error));
         }
         let sequence = self.next_sequence()?;
         let time = Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT);
         let mark = if is_complete { "" } else { INCOMPLETE_MARK };
         let path = self.path.join(format!("{}{sequence:06}-{time}{mark}{suffix}", self.prefix));
         rename(&path)?;
-        for outdated in
-            [BACKUP_SUFFIX, POINT_SUFFIX].map(unverified).iter().filter(|path| path.exists())
-        {
-            durable_fs::remove_file(outdated)?;
-        }
+        self.remove_unverified()?;
         Ok(BackupFile { path, sequence, time_s, bytes })
+    }
+
+    fn unverified(&self, suffix: &str) -> PathBuf {
+        self.path.join(format!("{}unverified{suffix}", self.prefix))
+    }
+
+    pub(super) fn remove_unverified(&self) -> Result<(), FileError> {
+        let paths = [BACKUP_SUFFIX, POINT_SUFFIX].map(|suffix| self.unverified(suffix));
+        paths.iter().filter(|path| path.exists()).try_for_each(|path| durable_fs::remove_file(path))
     }
 
     /// Deletes all but the newest `keep` backups and the newest complete one.
@@ -228,6 +236,11 @@ impl Directory {
         };
         Ok(file_names(&self.path)?.iter().filter_map(own).collect())
     }
+}
+
+/// The start of the names of a cluster's files, up to the node's id.
+pub(super) fn cluster_prefix(genesis: &Genesis) -> String {
+    format!("{}-{:08x}-node", genesis.cluster_name, genesis.cluster.0 >> 96)
 }
 
 /// Parses the part of a backup's name that follows the prefix into its sequence number and time.

@@ -3,6 +3,7 @@
 use std::{cell::Cell, fs, os::unix::fs::PermissionsExt as _};
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use tempfile::TempDir;
 
 use super::{
@@ -167,4 +168,12 @@ fn retries_back_off_up_to_an_hour_or_the_interval() {
     let delays = [0, 1, 2, 3, 11, u32::MAX].map(|failures| retry_delay(DAY, failures).as_secs());
     assert_eq!(delays, [5, 5, 10, 20, 3_600, 3_600]);
     assert_eq!(retry_delay(Duration::from_secs(7), 2).as_secs(), 7);
+}
+
+#[tokio::test]
+async fn a_backup_that_is_overdue_by_the_date_does_not_wait_for_its_timer() {
+    let hour = Duration::from_hours(1);
+    let is_due =
+        |age_s| wait_until_due(Instant::now() + hour, hour, move || age_s).now_or_never().is_some();
+    assert_eq!([None, Some(3_600), Some(72_000)].map(is_due), [false, false, true]);
 }

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use wal::{Entry, EntryKind, Log, Op};
 
 use super::{
-    super::{directory::file_names, pieces::Turn},
+    super::{directory::file_names, former, pieces::Turn},
     *,
 };
 use crate::{
@@ -368,4 +368,47 @@ fn a_restore_point_keeps_its_pieces_whichever_of_its_bytes_is_damaged() {
     team.back_up(&directory);
     fs::write(&kept, whole).unwrap();
     assert_eq!(restored(&kept).unwrap(), entries);
+}
+
+#[test]
+fn a_former_disks_restore_points_go_as_new_ones_replace_them_and_no_others() {
+    let (mut team, (own, dir)) = (Team::new(), directory(3));
+    let disk =
+        |prefix: &str| Directory { path: dir.path().to_owned(), prefix: prefix.to_owned(), ..own };
+    let [old, removed, member, unknown, foreign] =
+        ["2a-node1-05", "2a-node3-05", "2a-node2-05", "2a-node4-05", "2b-node1-05"]
+            .map(|it| disk(&format!("team-{it}-")));
+    let secret = team.send("a secret".to_owned());
+    for directory in [&old, &old, &removed, &member, &unknown, &foreign] {
+        team.back_up(directory);
+    }
+    team.delete(secret);
+    let left_after = |since_us| {
+        let facts = former::Team {
+            prefix: "team-2a-node".to_owned(),
+            others: vec![2],
+            highest_id: 3,
+            since_us,
+        };
+        former::rotate(&own, &facts, &|| false).unwrap();
+        [&old, &removed].map(|it| it.backups().unwrap().len()).iter().sum::<usize>()
+    };
+    assert_eq!(left_after(0), 3, "nothing has replaced them yet");
+    team.back_up(&own);
+    assert_eq!(left_after(NOW_US + 1), 3, "this team began after them, from the same genesis");
+    for left in [2, 1, 0] {
+        assert_eq!(left_after(NOW_US), left);
+        old.backups().unwrap().iter().for_each(|it| drop(restored(&it.path).unwrap()));
+        team.back_up(&own);
+    }
+    let names = file_names(dir.path()).unwrap();
+    for (disk, stays) in
+        [(&old, false), (&removed, false), (&member, true), (&unknown, true), (&foreign, true)]
+    {
+        assert_eq!(
+            names.iter().any(|name| name.to_str().unwrap().starts_with(&disk.prefix)),
+            stays,
+            "{disk:?}"
+        );
+    }
 }
