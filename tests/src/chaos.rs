@@ -9,7 +9,7 @@ mod clients;
 mod cluster;
 mod counters;
 mod fence;
-mod network;
+pub(crate) mod network;
 mod node_failures;
 mod plan;
 mod stalls;

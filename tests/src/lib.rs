@@ -18,6 +18,8 @@ pub mod lifetime;
 pub mod line_gateway;
 pub mod mutation;
 #[cfg(feature = "processes")]
+pub mod obedient;
+#[cfg(feature = "processes")]
 pub mod oidc_provider;
 #[cfg(feature = "processes")]
 pub mod power_cuts;

@@ -25,6 +25,7 @@ Inject every kind of fault into a cluster of real processes, and check the guara
 
   cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P] [--node PATH]
   cargo chaos --years N ...   a cluster's lifetime; `--years` alone lists its options
+  cargo chaos --obedient ...  an operator who follows all advice; `--obedient --help` lists its options
 
   --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
   --nodes N     3 to 7 nodes, each in its own network namespace if permitted

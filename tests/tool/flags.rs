@@ -10,7 +10,7 @@ use std::{
 use tests::cluster::Programs;
 
 /// The flags without a value. Every other flag has one.
-const SWITCHES: [&str; 2] = ["--allocated", "--unattended"];
+const SWITCHES: [&str; 3] = ["--allocated", "--obedient", "--unattended"];
 
 pub(crate) struct Flags(BTreeMap<String, String>);
 
@@ -34,6 +34,10 @@ impl Flags {
 
     pub(crate) fn has(&self, flag: &str) -> bool {
         self.0.contains_key(flag)
+    }
+
+    pub(crate) fn text(&self, flag: &str) -> Option<&str> {
+        self.0.get(flag).map(String::as_str)
     }
 
     pub(crate) fn number(

@@ -15,6 +15,8 @@ mod kill9;
 #[cfg(feature = "processes")]
 mod lifetime;
 mod model;
+#[cfg(feature = "processes")]
+mod obedient;
 mod planted_bugs;
 #[cfg(feature = "processes")]
 mod power_cuts;
@@ -34,6 +36,8 @@ fn main() -> ExitCode {
     match env::args_os().nth(1).unwrap_or_default().to_str() {
         #[cfg(feature = "processes")]
         Some("chaos") if env::args().any(|word| word == "--years") => lifetime::main(),
+        #[cfg(feature = "processes")]
+        Some("chaos") if env::args().any(|word| word == "--obedient") => obedient::main(),
         #[cfg(feature = "processes")]
         Some("chaos") => chaos::main(),
         Some("crash-states") => crash_states::main(),

@@ -8,6 +8,7 @@
 //!   caught;
 //! - with no mutant enabled, the first seeds and all tests must pass.
 
+mod advice;
 mod consensus;
 mod database;
 mod disputes;
@@ -19,6 +20,7 @@ mod mutant;
 mod regressions;
 mod run_crash_tests;
 mod run_generator;
+mod run_rounds;
 mod run_scenarios;
 mod run_seeds;
 mod runtime;
@@ -34,6 +36,7 @@ use self::{
     mutant::{By, GATE_MUTANTS, Mutant},
     run_crash_tests::Crashes,
     run_generator::Generator,
+    run_rounds::Rounds,
     run_scenarios::Scenarios,
     run_seeds::Simulator,
 };
@@ -110,6 +113,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(regressions::MUTANTS)
         .chain(fold::MUTANTS)
         .chain(log::MUTANTS)
+        .chain(advice::MUTANTS)
 }
 
 /// Returns the representative subset that `--gate` runs.
@@ -141,6 +145,8 @@ fn mutated_sources(mutants: &[&Mutant]) -> Result<MutatedFiles, String> {
 /// Builds the mutants and runs the check of each. Returns the number of mutants that were not caught.
 fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let copy = MutatedTree::create("planted-bugs", &mutated_sources(chosen)?)?;
+    let has_rounds = chosen.iter().any(|mutant| matches!(mutant.caught, By::Obedient(..)));
+    let rounds = has_rounds.then(|| Rounds::build(&copy)).transpose()?;
     // The optimized build pays off only for many seeds.
     let profile = &["--profile", if chosen.len() <= GATE_MUTANTS.len() { "test" } else { "sim" }];
     let packages = ["build", "-p", "tests", "-p", "crash-recovery", "--no-default-features"];
@@ -175,6 +181,9 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
             By::Library(test) => library.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
+            By::Obedient(nodes, faults) => {
+                rounds.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, nodes, faults)?
+            }
         };
         survivors += usize::from(!matches!(verdict, Verdict::Caught(_)));
         let by: String = match verdict {

@@ -130,6 +130,16 @@ impl Network {
         (1..=self.hosts).map(host).collect()
     }
 
+    /// Gives a host another address, or takes it off the network.
+    pub(crate) fn set_address(&self, host: u64, address: Option<&str>) {
+        ip(&format!("-n host-{host} addr flush dev eth0"));
+        let Some(address) = address else { return };
+        ip(&format!("-n host-{host} addr add {address}/24 dev eth0"));
+        // Another host may have had it.
+        ip("neigh flush all");
+        (1..=self.hosts).for_each(|other| ip(&format!("-n host-{other} neigh flush all")));
+    }
+
     /// Applies a network fault to a host, replacing any earlier one.
     ///
     /// # Panics

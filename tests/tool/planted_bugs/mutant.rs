@@ -36,6 +36,7 @@ impl Mutant {
             | By::Disputes(_)
             | By::Bursts(_)
             | By::Scenario(_)
+            | By::Obedient(..)
             | By::Library(_) => None,
         }
     }
@@ -92,6 +93,8 @@ pub(super) enum By {
     Scenario(&'static str),
     /// This test of `ReplicatedLog` fails. Used for its files, which the simulator does not have.
     Library(&'static str),
+    /// One of the first rounds of `cargo chaos --obedient` with these nodes and faults must fail.
+    Obedient(&'static str, &'static str),
     /// A crash test whose name contains this string fails.
     Crashes(&'static str),
 }

@@ -83,7 +83,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[(
             RUNTIME,
             "let voters = Vec::from_iter(«voters».map(|member| member.node))",
-            "voters.take(0)",
+            "{ let mut none = voters; none.by_ref().for_each(drop); none }",
         )],
     },
     Mutant {

@@ -1,0 +1,291 @@
+//! The failures of a round. One host is spared those that destroy data, because nothing survives the last disk.
+
+use std::{fs, str::FromStr, time::Duration};
+
+use super::{
+    Round,
+    hosts::{Host, copy},
+    operator::STEPS_PER_HOST_MAX,
+};
+use crate::{
+    chaos::network::NetworkFault,
+    cluster::load_fault::{DAMAGING_TOPIC, LOAD_FAULT_VAR},
+    sim::rng::Rng,
+};
+
+/// Long enough for some messages, and for a restarted node to meet its peers.
+const CHAT_TIME: Duration = Duration::from_secs(3);
+
+/// A kind of failure.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Fault {
+    /// A data directory is replaced by an older copy.
+    RolledBack,
+    /// The same for a copy that was made while its node was the last voter.
+    LastVoterRolledBack,
+    /// A host is removed while it is off, another is invited, and the first returns with or without its data.
+    Removed,
+    /// A bit flips in a node's state.
+    Flipped,
+    /// A node is killed, and stays off.
+    Stopped,
+    /// A host is gone. It may turn up once it has been replaced.
+    Lost,
+    /// A data directory is empty.
+    Wiped,
+    /// A node does not start, because a file is damaged.
+    Damaged,
+    /// A host gets another address.
+    Moved,
+    /// A clock is some hours or 300 days off.
+    WrongClock,
+    /// A disk is full.
+    FullDisk,
+    /// A disk takes seconds for a sync.
+    SlowDisk,
+    /// A firewall drops the packets of other nodes.
+    Firewall,
+    /// Most hosts are stopped, wiped or lost at once.
+    LostQuorum,
+}
+
+/// The first four need a healthy cluster, and so come first.
+const ALL: [Fault; 14] = {
+    use Fault::{
+        Damaged, Firewall, Flipped, FullDisk, LastVoterRolledBack, Lost, LostQuorum, Moved,
+        Removed, RolledBack, SlowDisk, Stopped, Wiped, WrongClock,
+    };
+    [
+        RolledBack,
+        LastVoterRolledBack,
+        Removed,
+        Flipped,
+        Stopped,
+        Lost,
+        Wiped,
+        Damaged,
+        Moved,
+        WrongClock,
+        FullDisk,
+        SlowDisk,
+        Firewall,
+        LostQuorum,
+    ]
+};
+const FIRST_ONLY: usize = 4;
+
+impl FromStr for Fault {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let found = ALL.into_iter().find(|fault| format!("{fault:?}") == name);
+        found.ok_or_else(|| format!("{name} is none of {ALL:?}"))
+    }
+}
+
+impl Fault {
+    pub(super) fn draw(nodes: u64, rng: &mut Rng) -> Vec<Self> {
+        let fits = |it: &&Self| {
+            nodes > 1
+                || matches!(
+                    it,
+                    Self::Flipped
+                        | Self::Stopped
+                        | Self::Moved
+                        | Self::WrongClock
+                        | Self::FullDisk
+                        | Self::SlowDisk
+                )
+        };
+        let mut pick = |from: &[Self]| **rng.pick(&Vec::from_iter(from.iter().filter(fits)));
+        let both = [pick(&ALL), pick(&ALL[FIRST_ONLY..])];
+        both[..if rng.chance(600) { 2 } else { 1 }].to_vec()
+    }
+}
+
+impl Round {
+    pub(super) async fn inject(&mut self, fault: Fault, spared: usize) {
+        let wanted = self.hosts.filter(Host::is_wanted);
+        let others = Vec::from_iter(wanted.iter().copied().filter(|host| *host != spared));
+        let may_hit_all = matches!(
+            fault,
+            Fault::Flipped | Fault::Stopped | Fault::WrongClock | Fault::FullDisk | Fault::SlowDisk
+        );
+        // If all hosts move, their lists of nodes must be edited.
+        let is_single = self.hosts.filter(|it| it.id().is_some()).len() == 1;
+        let victims = if may_hit_all || is_single { &wanted } else { &others };
+        if victims.is_empty() {
+            return;
+        }
+        let host = *self.rng.pick(victims);
+        self.say(&format!("fault: {fault:?} on host {}", host + 1));
+        self.steps.1 +=
+            STEPS_PER_HOST_MAX * if fault == Fault::LostQuorum { others.len() } else { 1 };
+        match fault {
+            Fault::RolledBack => self.roll_back(host, &[]).await,
+            Fault::LastVoterRolledBack => {
+                self.roll_back(host, &Vec::from_iter(wanted.into_iter().filter(|it| *it != host)))
+                    .await;
+            }
+            Fault::Removed => self.remove(host).await,
+            Fault::Flipped => self.flip(host).await,
+            Fault::Stopped => self.hosts.all[host].kill(),
+            Fault::Lost => self.lose(host),
+            Fault::Wiped => self.wipe(host),
+            Fault::Damaged => {
+                let it = &mut self.hosts.all[host];
+                it.kill();
+                it.has_lost_data = true;
+                fs::write(it.data().join("genesis"), "damaged").unwrap();
+            }
+            Fault::Moved => {
+                let address = self.hosts.new_address();
+                self.maybe_reboot(host, |round| round.hosts.set_address(host, address));
+            }
+            Fault::WrongClock => {
+                let offset = *self.rng.pick(&["+300d", "+300d", "+3d", "-20h"]);
+                self.say(&format!("  its clock is at {offset}"));
+                // A running node ignores a jump for half a minute.
+                if !self.maybe_reboot(host, |round| round.hosts.all[host].set_clock(offset)) {
+                    self.hosts.pause(Duration::from_secs(30)).await;
+                }
+            }
+            Fault::FullDisk => {
+                let free = *self.rng.pick(&[0, 20 << 20]);
+                self.maybe_reboot(host, |round| round.hosts.all[host].set_free_space(Some(free)));
+            }
+            Fault::SlowDisk => self.hosts.all[host]
+                .slow_disk_down(Duration::from_millis(*self.rng.pick(&[400, 3_000]))),
+            Fault::Firewall => {
+                self.hosts.network.apply(self.hosts.all[host].number, NetworkFault::DropInbound);
+            }
+            Fault::LostQuorum => self.lose_quorum(&others),
+        }
+    }
+
+    /// Makes a change to a running host, or during its reboot. Returns whether it has rebooted.
+    fn maybe_reboot(&mut self, host: usize, change: impl FnOnce(&mut Self)) -> bool {
+        let reboots = self.hosts.all[host].is_running() && self.rng.chance(600);
+        if reboots {
+            self.say("  it reboots");
+            self.hosts.all[host].kill();
+        }
+        change(self);
+        if reboots {
+            self.hosts.start(host);
+        }
+        reboots
+    }
+
+    fn lose(&mut self, host: usize) {
+        let it = &mut self.hosts.all[host];
+        it.kill();
+        (it.is_lost, it.newer_data, it.last_error) = (true, None, None);
+        self.hosts.network.set_address(it.number, None);
+    }
+
+    fn lose_quorum(&mut self, others: &[usize]) {
+        let count = self.rng.within(others.len() as u64 / 2 + 1, others.len() as u64);
+        let victims = &others[..usize::try_from(count).unwrap()];
+        victims.iter().for_each(|host| self.hosts.all[*host].kill());
+        for host in victims {
+            let fate = *self.rng.pick(&[Fault::Stopped, Fault::Lost, Fault::Lost, Fault::Wiped]);
+            self.say(&format!("  host {} is {fate:?}", host + 1));
+            if fate == Fault::Lost {
+                self.lose(*host);
+            } else if fate == Fault::Wiped {
+                self.wipe(*host);
+            }
+        }
+    }
+
+    /// Takes a stopped node's data away. The operator may still have it, as on a disk that is not mounted.
+    fn take_data(&mut self, host: usize) {
+        let (it, is_kept) = (&mut self.hosts.all[host], self.rng.chance(500));
+        if is_kept && !it.has_lost_data {
+            let kept = self.hosts.home.path().join(format!("newer-{host}"));
+            copy(&it.data(), &kept);
+            it.newer_data = Some(kept);
+        }
+        it.has_lost_data = true;
+        fs::remove_dir_all(it.data()).unwrap();
+    }
+
+    fn wipe(&mut self, host: usize) {
+        self.hosts.all[host].kill();
+        self.take_data(host);
+        fs::create_dir(self.hosts.all[host].data()).unwrap();
+        self.hosts.start(host);
+    }
+
+    /// `first` has the hosts that stop before this one. It starts last, because nothing can detect a copy without peers.
+    async fn roll_back(&mut self, host: usize, first: &[usize]) {
+        let (data, old) = (self.hosts.all[host].data(), self.hosts.home.path().join("older"));
+        for is_restore in [false, true] {
+            for stopped in first.iter().chain([&host]) {
+                self.hosts.stop(&[*stopped]).await;
+            }
+            if is_restore {
+                self.take_data(host);
+                copy(&old, &data);
+            } else {
+                copy(&data, &old);
+            }
+            first.iter().for_each(|other| self.hosts.start(*other));
+            self.hosts.pause(CHAT_TIME).await;
+            self.hosts.start(host);
+            self.hosts.pause(CHAT_TIME * 2).await;
+        }
+        // Its peers may have repaired it.
+        let it = &mut self.hosts.all[host];
+        if it.is_running() && it.last_error.is_none() {
+            (it.has_lost_data, it.newer_data) = (false, None);
+        }
+    }
+
+    async fn remove(&mut self, host: usize) {
+        let id = self.hosts.all[host].id().unwrap().to_string();
+        self.hosts.stop(&[host]).await;
+        self.hosts.all[host].unwanted_after = Some(self.team.sent());
+        self.chatctl_ok(&["cluster", "remove", &id]).await;
+        self.add_host().await;
+        self.come_back(host);
+    }
+
+    fn come_back(&mut self, host: usize) {
+        if self.rng.chance(500) {
+            self.say("  it returns with an empty data directory");
+            self.wipe(host);
+            self.hosts.all[host].newer_data = None;
+        } else {
+            self.say("  it returns with its data");
+            self.hosts.start(host);
+        }
+    }
+
+    /// A lost host turns up after the cluster has healed. Its address may be taken by then.
+    pub(super) fn bring_back_lost_host(&mut self) -> bool {
+        let Some(host) = self.hosts.find(|it| it.is_lost).filter(|_| self.rng.chance(600)) else {
+            return false;
+        };
+        self.say(&format!("fault: the lost host {} turns up", host + 1));
+        let (address, it) = (self.hosts.new_address(), &mut self.hosts.all[host]);
+        (it.is_lost, it.unwanted_after) = (false, Some(it.messages().last().copied().unwrap_or(0)));
+        self.hosts.set_address(host, address);
+        self.steps = (0, STEPS_PER_HOST_MAX);
+        self.come_back(host);
+        true
+    }
+
+    async fn flip(&mut self, host: usize) {
+        self.hosts.stop(&[host]).await;
+        let mut command = self.hosts.node_command(host);
+        command.env(LOAD_FAULT_VAR, "flip");
+        self.hosts.become_node(host, command);
+        // The flip drops the invites, and a deletion causes the checkpoints that show it.
+        self.chatctl_ok(&["admin", "invite"]).await;
+        self.chatctl_ok(&["channel", "topic", "general", DAMAGING_TOPIC]).await;
+        let message = crate::operator_cli::send(&self.team.client(), "a typo").await;
+        self.chatctl_ok(&["delete", &message.id.to_string()]).await;
+    }
+}
