@@ -47,6 +47,19 @@ pub struct ProbeAnswer {
 impl Client {
     /// Probes a node: DNS, TCP, TLS, then readiness.
     pub async fn probe(&self, endpoint: &Endpoint) -> Probe {
+        let probe = self.probe_once(endpoint).await;
+        // A node that stops between two steps would look like a wrong scheme or a wrong certificate.
+        if (matches!(probe.expires, Some(Err(_))) || matches!(probe.answer, Some(Err(_))))
+            && let Ok(addresses) = &probe.addresses
+            && let Err(error) = connect(addresses).await
+        {
+            let connected = Some(Err(error.to_string()));
+            return Probe { connected, expires: None, answer: None, ..probe };
+        }
+        probe
+    }
+
+    async fn probe_once(&self, endpoint: &Endpoint) -> Probe {
         let mut probe = Probe {
             addresses: self.addresses(endpoint).await,
             connected: None,

@@ -35,3 +35,17 @@ async fn a_write_has_an_unknown_outcome_only_if_it_was_sent() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_node_that_stops_during_a_probe_has_a_closed_port() {
+    for scheme in ["http", "https"] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint: Endpoint =
+            format!("{scheme}://{}", listener.local_addr().unwrap()).parse().unwrap();
+        let stop = async move { drop(listener.accept().await.unwrap()) };
+        let client = client(vec![endpoint.clone()], 700);
+        let (probe, ()) = tokio::join!(client.probe(&endpoint), stop);
+        assert!(matches!(probe.connected, Some(Err(_))), "{probe:?}");
+        assert!(probe.expires.is_none() && probe.answer.is_none(), "{probe:?}");
+    }
+}
