@@ -25,6 +25,8 @@ pub enum Fault {
     LastVoterRolledBack,
     /// A host is removed while it is off, another is invited, and the first returns with or without its data.
     Removed,
+    /// The same for the newest host, which returns without its data. Then the invited host is lost.
+    SuccessorLost,
     /// A bit flips in a node's state.
     Flipped,
     /// A node is killed, and stays off.
@@ -49,16 +51,17 @@ pub enum Fault {
     LostQuorum,
 }
 
-/// The first four need a healthy cluster, and so come first.
-const ALL: [Fault; 14] = {
+/// The first five need a healthy cluster, and so come first.
+const ALL: [Fault; 15] = {
     use Fault::{
         Damaged, Firewall, Flipped, FullDisk, LastVoterRolledBack, Lost, LostQuorum, Moved,
-        Removed, RolledBack, SlowDisk, Stopped, Wiped, WrongClock,
+        Removed, RolledBack, SlowDisk, Stopped, SuccessorLost, Wiped, WrongClock,
     };
     [
         RolledBack,
         LastVoterRolledBack,
         Removed,
+        SuccessorLost,
         Flipped,
         Stopped,
         Lost,
@@ -72,7 +75,7 @@ const ALL: [Fault; 14] = {
         LostQuorum,
     ]
 };
-const FIRST_ONLY: usize = 4;
+const FIRST_ONLY: usize = 5;
 
 impl FromStr for Fault {
     type Err = String;
@@ -117,7 +120,8 @@ impl Round {
         if victims.is_empty() {
             return;
         }
-        let host = *self.rng.pick(victims);
+        let newest = victims.last().filter(|_| fault == Fault::SuccessorLost);
+        let host = *newest.unwrap_or_else(|| self.rng.pick(victims));
         self.say(&format!("fault: {fault:?} on host {}", host + 1));
         self.steps.1 +=
             STEPS_PER_HOST_MAX * if fault == Fault::LostQuorum { others.len() } else { 1 };
@@ -127,7 +131,18 @@ impl Round {
                 self.roll_back(host, &Vec::from_iter(wanted.into_iter().filter(|it| *it != host)))
                     .await;
             }
-            Fault::Removed => self.remove(host).await,
+            Fault::Removed => {
+                self.remove(host).await;
+                let is_empty = self.rng.chance(500);
+                self.come_back(host, is_empty);
+            }
+            Fault::SuccessorLost => {
+                let successor = self.remove(host).await;
+                self.come_back(host, true);
+                self.hosts.pause(CHAT_TIME).await;
+                self.lose(successor);
+                self.steps.1 += STEPS_PER_HOST_MAX;
+            }
             Fault::Flipped => self.flip(host).await,
             Fault::Stopped => self.hosts.all[host].kill(),
             Fault::Lost => self.lose(host),
@@ -243,17 +258,17 @@ impl Round {
         }
     }
 
-    async fn remove(&mut self, host: usize) {
+    /// Returns the host that is invited in its place.
+    async fn remove(&mut self, host: usize) -> usize {
         let id = self.hosts.all[host].id().unwrap().to_string();
         self.hosts.stop(&[host]).await;
         self.hosts.all[host].unwanted_after = Some(self.team.sent());
         self.chatctl_ok(&["cluster", "remove", &id]).await;
-        self.add_host().await;
-        self.come_back(host);
+        self.add_host().await
     }
 
-    fn come_back(&mut self, host: usize) {
-        if self.rng.chance(500) {
+    fn come_back(&mut self, host: usize, is_empty: bool) {
+        if is_empty {
             self.say("  it returns with an empty data directory");
             self.wipe(host);
             self.hosts.all[host].newer_data = None;
@@ -273,7 +288,8 @@ impl Round {
         (it.is_lost, it.unwanted_after) = (false, Some(it.messages().last().copied().unwrap_or(0)));
         self.hosts.set_address(host, address);
         self.steps = (0, STEPS_PER_HOST_MAX);
-        self.come_back(host);
+        let is_empty = self.rng.chance(500);
+        self.come_back(host, is_empty);
         true
     }
 

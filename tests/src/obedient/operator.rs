@@ -528,7 +528,7 @@ impl Round {
     }
 
     /// Invites a new host, as the manual says.
-    pub(super) async fn add_host(&mut self) {
+    pub(super) async fn add_host(&mut self) -> usize {
         let (address, mut reading) = (self.hosts.new_address(), Reading::default());
         let (inviter, new) = (
             self.hosts.find(|it| it.is_wanted() && it.is_running()).unwrap(),
@@ -544,5 +544,6 @@ impl Round {
         {
             panic!("a new host cannot join: {error}");
         }
+        new
     }
 }

@@ -24,7 +24,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: None,
         name: "former-host-admitted",
         removed: "keeping a removed host from taking the place of a replaced one",
-        caught: Obedient("2", "Removed,Wiped"),
+        caught: Obedient("3", "SuccessorLost"),
         changes: &[
             (NODE, "taken().chain(«self.highest_node_id»)", "None"),
             (NODE, "if args.replace && «status.joiners.contains(&member.id)» => refuse", "false"),
