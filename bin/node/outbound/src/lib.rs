@@ -15,6 +15,7 @@ mod policy;
 mod resolver;
 mod routes;
 mod tls;
+mod transfer;
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ use tokio::{
     sync::Semaphore,
     time::{Instant, timeout_at},
 };
+pub use transfer::Transfer;
 
 /// Time allowed for the DNS lookup, the TCP connection and the TLS handshake together.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,6 +5,7 @@ use std::{
     io::{self, Read as _, Write as _},
     net::Ipv4Addr,
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
@@ -17,7 +18,7 @@ use tokio::{
 use super::allowing;
 use crate::{
     Client, Error, Lookup, OPERATOR_RESPONSE_BYTES_MAX, Options, REQUESTS_MAX, RESPONSE_BYTES_MAX,
-    Resolver, Source, routes::RELOAD_INTERVAL,
+    Resolver, Source, Transfer, routes::RELOAD_INTERVAL,
 };
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -181,7 +182,7 @@ async fn root_certificates_are_reloaded_daily_and_kept_if_that_fails() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, serve_tls(0).1).unwrap();
     let client = client(&Options { ca_files: vec![file.path().into()], ..allowing(&[]) });
-    let (derived, start) = (client.with_own_limit(1), std::time::Instant::now());
+    let (derived, start) = (client.with_own_limit(1), Instant::now());
     for (days, text, is_trusted) in [(0, &*new_root, false), (1, &new_root, true), (2, "", true)] {
         fs::write(&file, text).unwrap();
         client.inner.routes.reload_if_due(start + RELOAD_INTERVAL * days).await;
@@ -298,4 +299,26 @@ async fn listed_hosts_bypass_the_proxy_and_its_credentials_but_not_the_policy() 
     let _pending = post(&client, Source::Admin, "https://hooks.test");
     let (_, request) = accept(&proxy).await;
     assert!(request.contains("Basic YW5uOnBAczpzJTQx\r\n"), "{request}");
+}
+
+#[tokio::test]
+async fn a_transfer_outlasts_its_stall_timeout_only_while_it_makes_progress() {
+    let (listener, port) = listen().await;
+    let transfer = |response_bytes_max, stall_timeout| {
+        let request = http::Request::put(format!("http://bucket.test:{port}/secret"));
+        let request = request.body(format!("{}{BODY}", "x".repeat(60 << 10)).into()).unwrap();
+        let limits = Transfer { bytes_per_s: Some(40 << 10), response_bytes_max, stall_timeout };
+        tokio::spawn(async move { client(&Options::default()).transfer(request, limits).await })
+    };
+    let (second, began) = (Duration::from_secs(1), Instant::now());
+    let pending = transfer(2, second);
+    drop(respond(&listener, OK).await);
+    assert_eq!(pending.await.unwrap().unwrap().body(), "ok");
+    assert!(began.elapsed() > second, "the body is paced");
+
+    let pending = transfer(1, 60 * second);
+    drop(respond(&listener, OK).await);
+    assert!(failure(pending).await.contains("is larger than"));
+    let (pending, _silent) = (transfer(2, second), accept(&listener).await);
+    assert!(failure(pending).await.contains("no progress for 1 s"));
 }
