@@ -12,7 +12,7 @@ const LAYERS: [&[&str]; 11] = [
     &["fold", "presence"],
     &["history", "wording"],
     &["metrics"],
-    &["peers"],
+    &["offsite_target", "peers"],
     &["backup", "datadir", "genesis", "joining", "seal"],
     &["durable_fs", "site"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
