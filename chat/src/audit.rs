@@ -239,6 +239,11 @@ pub enum AuditAction {
         /// Its name at that time. Admins must not learn a later one.
         name: Name,
     },
+    /// Somebody on a node's host turned off-site backups on or off, or changed their setting.
+    OffsiteSet {
+        /// Whether they are on.
+        enabled: bool,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -326,6 +331,7 @@ impl AuditAction {
             | Self::CallUrlSet
             | Self::GuestInviteMade { .. }
             | Self::SecretsDropped
+            | Self::OffsiteSet { .. }
             | Self::SsoSignupSet { .. }
             | Self::BackupTaken { .. }
             | Self::Import { .. }
@@ -402,7 +408,13 @@ impl State {
 
     /// Records an action that no user caused.
     pub(crate) fn audit_system(&mut self, entry: Entry, action: AuditAction) {
-        self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| it.by == NO_ACCOUNT);
+        // A person has made that change, so hourly entries must not displace it.
+        let is_routine = |it: AuditAction| !matches!(it, AuditAction::OffsiteSet { .. });
+        if is_routine(action) {
+            self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| {
+                it.by == NO_ACCOUNT && is_routine(it.action)
+            });
+        }
         self.append_audit(entry, NO_ACCOUNT, action);
     }
 

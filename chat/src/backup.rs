@@ -25,6 +25,8 @@ impl State {
             bot_clients,
             link_previews,
             highest_node_id,
+            // It lapses below, or a rehearsal would upload into the real cluster's series.
+            offsite: _,
             // Its links are removed below.
             email: _,
             // Paused below. Their cursors stay, so that delivery can resume.
@@ -86,6 +88,7 @@ impl State {
         scheduled.mark_restored();
         undo.mark_restored();
         identities.remove_refresh_tokens(|_| true);
+        self.lapse_offsite(|_| true);
         self.pause_email();
         self.pause_all_webhooks();
         self

@@ -76,6 +76,7 @@ pub mod moderation;
 mod node_ids;
 pub mod notices;
 pub mod notifications;
+pub mod offsite;
 pub mod password_resets;
 pub mod pins;
 pub mod preferences;

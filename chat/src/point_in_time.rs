@@ -75,6 +75,7 @@ impl State {
             // No point-in-time read returns these.
             bot_clients: _,
             highest_node_id: _,
+            offsite: _,
             position: _,
             level: _,
             reached_level: _,

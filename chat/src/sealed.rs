@@ -42,6 +42,7 @@ impl State {
             .chain(commands)
             .chain(factors)
             .chain(enrollments)
+            .chain(self.offsite.setting().map(|setting| &setting.target))
             .chain(self.email.sealed_values())
             .chain(self.identities.sealed_values());
         let mut keys = Vec::new();
@@ -71,6 +72,7 @@ impl State {
         }
         Arc::make_mut(&mut self.acme).retain_sealed_with(keep);
         self.push.retain_sealed_with(keep);
+        self.lapse_offsite(|sealed| sealed.key != keep);
         self.email.remove_sealed(|sealed| sealed.key != keep);
         self.identities.remove_refresh_tokens(|sealed| sealed.key != keep);
         self.webhooks.retain(|webhook| webhook.endpoint.key == keep);
@@ -96,6 +98,7 @@ impl State {
     #[must_use]
     pub fn without_sealed(mut self) -> Self {
         self.acme = Arc::default();
+        self.lapse_offsite(|_| true);
         self.webhooks = Map::new();
         self.slash_commands = Map::new();
         self.second_factors = Map::new();

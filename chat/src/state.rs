@@ -43,7 +43,7 @@ use crate::{
     name::Name,
     node_ids,
     notices::{self, Notices},
-    notifications,
+    notifications, offsite,
     outcome::Outcome,
     packed_set::PackedSet,
     password_resets::{self, ResetLink},
@@ -163,6 +163,7 @@ pub struct State {
     pub(crate) email: Email,
     pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
     pub(crate) highest_node_id: u64,
+    pub(crate) offsite: Arc<offsite::Offsite>,
 }
 
 impl State {
@@ -225,6 +226,7 @@ impl State {
             email: Email::default(),
             bot_clients: Map::new(),
             highest_node_id: 0,
+            offsite: Arc::default(),
         }
     }
 
@@ -299,7 +301,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
-            highest_node_id
+            highest_node_id offsite
         }
     }
 
@@ -502,4 +504,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     closed_dms::CLOSED_DMS,
     assistants::ASSISTANT_POSTS,
     node_ids::HIGHEST_NODE_ID,
+    offsite::OFFSITE,
 ];

@@ -30,6 +30,7 @@ mod limits;
 mod link_previews;
 mod notices;
 mod offboarding;
+mod offsite;
 mod packed_messages;
 mod persistent_map;
 mod policy;

@@ -120,6 +120,7 @@ impl State {
             uncertain_times: _,
             uptime: _,
             highest_node_id: _,
+            offsite: _,
             floor: _,
             owner_token: _,
             registration: _,

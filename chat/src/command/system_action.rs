@@ -14,6 +14,7 @@ use crate::{
     id::AccountId,
     limits::{LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
     link_previews::PreviewStep,
+    offsite::OffsiteStep,
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     scheduled::RepeatDue,
@@ -77,6 +78,8 @@ pub enum SystemAction {
     Alert(AlertTime),
     /// Raise the highest node id to this one.
     NodeId(u64),
+    /// Change the setting of off-site backups, or record their progress.
+    Offsite(Box<OffsiteStep>),
 }
 
 impl SystemAction {
@@ -104,6 +107,7 @@ impl SystemAction {
             Self::Uptime(_) => Class(LEVEL_17, RESERVE),
             Self::Alert(_) => Class(LEVEL_17, RESERVE),
             Self::NodeId(_) => Class(LEVEL_18, RESERVE),
+            Self::Offsite(_) => Class(LEVEL_18, RESERVE),
         }
     }
 }
@@ -156,6 +160,7 @@ impl State {
             }
             SystemAction::Alert(time) => self.set_alert_time(*time),
             SystemAction::NodeId(id) => self.record_node_id(*id),
+            SystemAction::Offsite(step) => self.apply_offsite_step(entry, step),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

@@ -299,6 +299,19 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         )])
         .chain(acts_of_level_17())
         .chain([("node_id", Body::System(SystemAction::NodeId(300)))])
+        .chain(offsite_steps())
+}
+
+fn offsite_steps() -> [(&'static str, Body); 4] {
+    use super::offsite::{setting, upload};
+    use crate::offsite::OffsiteStep;
+    [
+        ("offsite_on", OffsiteStep::On(300, setting(1))),
+        ("offsite_off", OffsiteStep::Off(300)),
+        ("offsite_uploaded", OffsiteStep::Uploaded(300, Some(upload(1).name), upload(2))),
+        ("offsite_damaged", OffsiteStep::Damaged(300, upload(1).name, [[5; 16]].into())),
+    ]
+    .map(|(name, step)| (name, Body::System(SystemAction::Offsite(step.into()))))
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

@@ -41,7 +41,7 @@ pub(super) fn record(revision: u64, chain: Vec<Vec<u8>>) -> AcmeRecord {
     }
 }
 
-fn apply(world: &mut World, action: SystemAction) -> Result<(), Rejection> {
+pub(super) fn apply(world: &mut World, action: SystemAction) -> Result<(), Rejection> {
     let request = world.request();
     let applied = world.apply(request, Body::System(action));
     let affected = world.state.affected_by(world.log.last().unwrap(), applied.event.as_ref());

@@ -19,6 +19,7 @@ use chat::{
         DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US,
         TEXT_BYTES_MAX,
     },
+    offsite::{self, DAMAGED_MAX, OffsiteStep, TARGET_BYTES_MAX, Upload},
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
     uncertain_time::{Confirmation, UncertainTime},
@@ -70,6 +71,28 @@ recipes!(BOTS: BotAction, |d|
     1 => RemoveCommand { name: d.any(d.state.slash_commands().map(|(name, _)| name)).into() },
 );
 
+recipes!(OFFSITE: OffsiteStep, |d|
+    3 => On(d.about(d.state.offsite().revision), offsite::Setting {
+        series: [d.one_of([1, 1, 2]); 8],
+        target: d.sealed(TARGET_BYTES_MAX),
+        every_s: d.one_of([3_600, 3_600, 3_600, 0]),
+        keep: 48,
+        bytes_per_s: d.one_of([1, u64::MAX]),
+    }),
+    1 => Off(d.about(d.state.offsite().revision)),
+    4 => Uploaded(d.about(d.state.offsite().revision), d.state.offsite().series.newest, Upload {
+        name: (d.about(d.state.applied()), [1; 16]),
+        point: d.maybe(|d| (d.now_us, u64::MAX)),
+        broken_pieces: d.one_of([0, 1, u64::MAX]),
+        has_conflict: d.one_in(8),
+    }),
+    2 => Damaged(
+        d.about(d.state.offsite().revision),
+        d.state.offsite().series.newest.unwrap_or_default(),
+        d.list(DAMAGED_MAX, |_| [2; 16])
+    ),
+);
+
 recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
     8 => Socket(d.any_bot(), d.socket_step()),
@@ -83,6 +106,7 @@ recipes!(SYSTEM: SystemAction, |d|
     4 => Uptime(d.uptime()),
     1 => Alert(AlertTime { from_us: d.about(d.state.alerted_us()), to_us: d.one_of([0, d.now_us]) }),
     1 => NodeId(d.one_of([0, 1, 5, 7, u64::MAX])),
+    4 => Offsite(Box::new(d.variant(OFFSITE))),
     10 => Mail(d.variant(super::email::STEPS)),
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     1 => Preview(d.own_links().map_or(0, |it| it.body), d.preview_result()),
