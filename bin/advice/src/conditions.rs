@@ -128,6 +128,19 @@ impl Site {
         Advice::from("copy ca.key to the node, or keep it offline: see /help/operations/node-certificates#renewal").then(renew)
     }
 
+    /// Nobody has decided on this cluster's off-site backups.
+    pub fn choose_offsite(&self) -> Advice {
+        let on = self.run("offsite on URL", On::Running, "https://ENDPOINT/BUCKET/PREFIX as URL");
+        Advice::default()
+            .or(When::HasBucket, on)
+            .or(When::CopiesBackups, self.run("offsite off", On::Running, ""))
+    }
+
+    /// Tests the bucket again, takes new credentials, and starts a backup. `flags` is empty, or begins with a space.
+    pub fn change_offsite(&self, flags: &str) -> Advice {
+        self.run(&format!("offsite on{flags}"), On::Running, "")
+    }
+
     /// Adds a node on a new host.
     pub fn add_host(&self) -> Advice {
         if !self.can_invite {

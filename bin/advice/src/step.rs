@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Steps without a condition come first. Of the alternatives after them, the first whose condition holds applies. The
-//! only placeholders in a command are `HOST`, `DIR` and `DATE`.
+//! only placeholders in a command are `HOST`, `DIR`, `DATE` and `URL`.
 
 use std::fmt;
 
@@ -52,6 +52,10 @@ pub enum When {
     Absent(u64),
     /// The host was removed on purpose, or another has taken its place.
     Unwanted(On),
+    /// The operator has an S3 bucket for backups.
+    HasBucket,
+    /// The operator has another way to keep backups away from the hosts.
+    CopiesBackups,
     /// The condition has not ended by itself.
     Lasts,
 }
@@ -243,6 +247,8 @@ impl fmt::Display for When {
             Self::Runs(id) => write!(f, "node {id} runs but stays unreachable"),
             Self::Absent(id) => write!(f, "the status lists node {id} as absent"),
             Self::Unwanted(on) => write!(f, "{} should not be in the cluster", on.host()),
+            Self::HasBucket => f.write_str("you have an S3 bucket"),
+            Self::CopiesBackups => f.write_str("you copy the backups elsewhere yourself"),
             Self::Lasts => f.write_str("this lasts"),
         }
     }

@@ -41,7 +41,9 @@ views! {
         public_certificate: Option<PublicCertificate>,
         node_certificate_expires: Option<String>,
         certificate_fault: Option<String>,
+        offsite: Option<Offsite>,
     }
+    Offsite of "OffsiteStatus" { last_success: Option<String>, }
     Fork of "ForkView" { node: u64, }
     PublicCertificate of "PublicCertificate" { expires: String, }
     NodeFields of "NodeView" {

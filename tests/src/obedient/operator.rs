@@ -194,7 +194,7 @@ impl Round {
         let is_gone = |it: &Host| it.is_lost || it.has_lost_data && it.newer_data.is_none();
         let (on, is_it): (_, &dyn Fn(&Host) -> bool) = match fact {
             When::Always | When::Otherwise => return true,
-            When::Lasts => return false,
+            When::Lasts | When::HasBucket | When::CopiesBackups => return false,
             When::ChatUp => return self.is_chat_up().await,
             When::QuorumLost => {
                 let is_missed =

@@ -78,6 +78,8 @@ fn when(text: &str) -> Option<When> {
     let fixed = match text {
         "chat stays down because a host or a disk is lost" => Some(When::QuorumLost),
         "chat is up" => Some(When::ChatUp),
+        "you have an S3 bucket" => Some(When::HasBucket),
+        "you copy the backups elsewhere yourself" => Some(When::CopiesBackups),
         "this lasts" => Some(When::Lasts),
         _ => None,
     };

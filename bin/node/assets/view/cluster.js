@@ -8,6 +8,7 @@ import { isServed, isWhole, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
 import { ClusterTimeline } from './cluster_timeline.js';
+import { showOffsite } from './offsite.js';
 
 const WIDTH = 460;
 const HEIGHT = 320;
@@ -30,6 +31,7 @@ export class ClusterView {
       commit: fact('commit'),
       mode: fact('mode'),
       copies: fact('copies'),
+      offsite: fact('offsite'),
     };
     this.links = s('g', { class: 'links' });
     this.dots = s('g', {});
@@ -88,6 +90,7 @@ export class ClusterView {
     say(facts.commit.value, String(Math.max(...cluster.nodes.map((one) => one.commit))));
     say(facts.mode.value, maybe(`mode.${cluster.mode}`) ?? cluster.mode);
     say(facts.copies.value, cluster.copies === undefined ? t('cluster.unknown') : t('cluster.disks', { n: cluster.copies }));
+    showOffsite(facts.offsite, cluster.offsite);
     this.list(pulse.is_unheard ? [] : remarks(cluster));
     this.draw(cluster);
     this.table(cluster);

@@ -31,7 +31,7 @@ pub use ipnet::IpNet;
 pub use self::{
     acme::{ACME_TEXT_BYTES_MAX, Acme, LETS_ENCRYPT},
     address::{ClientUrl, HostPort, PEER_PORT_DEFAULT},
-    backup::Backup,
+    backup::{Backup, parse_days},
     email::Email,
     error::ConfigError,
     ldap::Ldap,

@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod certificate;
 pub(crate) mod findings;
 pub(crate) mod health_summary;
+pub(crate) mod offsite;
 pub mod timeline;
 mod view;
 
@@ -72,6 +73,7 @@ pub(crate) fn cluster_status(
         problems: voters.problems,
         joiners,
         highest_node_id: None,
+        offsite: None,
         times_stand: None,
         uncertain_since: None,
         expiry_delay_s: None,

@@ -57,6 +57,8 @@ pub enum Purpose {
     RefreshToken,
     /// An e-mail address. It has no owner, because it moves from an invite to the new account.
     EmailAddress,
+    /// The bucket of off-site backups, its credentials, and the keys that write there.
+    OffsiteTarget,
 }
 
 /// The reason why a value cannot be sealed or opened. Each message includes the fix.
@@ -96,6 +98,7 @@ impl Purpose {
             Self::SsoTicket => "sso-ticket".to_owned(),
             Self::RefreshToken => "refresh-token".to_owned(),
             Self::EmailAddress => "email-address".to_owned(),
+            Self::OffsiteTarget => "offsite-target".to_owned(),
         }
     }
 }

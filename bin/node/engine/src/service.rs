@@ -94,7 +94,7 @@ pub use self::{
     },
     submit::SubmitError,
     system::SystemError,
-    workers::DutyOptions,
+    workers::{DutyOptions, OffsiteHost},
 };
 use self::{
     admission::{rate_limit::FixedWindows, upload_pacing},
@@ -121,7 +121,8 @@ pub use crate::{
         acme::AcmeStatus,
         backup::BackupStatus,
         certificate::PublicCertificate,
-        findings::{NodeFinding, Severity},
+        findings::{NodeFinding, Severity, exchange::INTERVAL as REPORT_INTERVAL},
+        offsite::OffsiteStatus,
         timeline::{TimelineEvent, TimelineEventKind},
     },
 };

@@ -11,3 +11,10 @@ pub fn format_size(bytes: u64) -> String {
         (whole, tenths) => format!("{whole}.{tenths} {name}"),
     }
 }
+/// Formats a time roughly, in its largest unit that gives at least two, such as "90 s" or "3 h".
+#[must_use]
+pub fn format_duration(seconds: u64) -> String {
+    let mut units = [(86_400, "days"), (3_600, "h"), (60, "min")].into_iter();
+    let (size, name) = units.find(|(size, _)| seconds >= 2 * size).unwrap_or((1, "s"));
+    format!("{} {name}", seconds / size)
+}

@@ -31,6 +31,7 @@ pub(crate) mod membership;
 pub(crate) mod messages;
 pub(crate) mod notices;
 pub(crate) mod notifications;
+pub(crate) mod offsite;
 pub(crate) mod password_resets;
 pub(crate) mod pins;
 pub(crate) mod preferences;
@@ -156,6 +157,7 @@ const TABLES: &[Table] = &[
     scheduled::TABLE,
     notifications::TABLE,
     user_groups::TABLE,
+    offsite::TABLE,
     password_resets::TABLE,
     pins::TABLE,
     link_previews::TABLE,

@@ -54,6 +54,7 @@ mod tests;
 use std::{convert::Infallible, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
 use address_limit::{AddressLimit, AddressPermit};
+pub use api::offsite::{OffsiteRecord, OffsiteSetting, SetOffsite};
 use axum::{
     Extension, Router,
     body::HttpBody as _,

@@ -67,6 +67,7 @@ pub const PARSERS: &[Parser] = &[
     body::<api::membership::Transfer>("Transfer"),
     body::<api::membership::ConfirmTime>("ConfirmTime"),
     body::<api::membership::DropSecrets>("DropSecrets"),
+    body::<api::offsite::SetOffsite>("SetOffsite"),
     body::<api::membership::SetCluster>("SetCluster"),
     body::<api::settings::ChangeSettings>("ChangeSettings"),
     body::<api::undo::UndoAction>("UndoAction"),

@@ -1,5 +1,7 @@
 //! The lines for the checks without a finding. They show what was checked, and decide nothing.
 
+use jiff::Timestamp;
+
 use super::{CheckResult, NodeView, Verdict};
 use crate::{
     ClusterStatus, NodeStatus,
@@ -13,6 +15,22 @@ pub(super) fn lines(
     findings: &[CheckResult],
 ) -> Vec<CheckResult> {
     let mut lines = Vec::new();
+    // Its age matters also beside a finding.
+    let offsite = StatusFields::from(&status.more)
+        .offsite
+        .and_then(|it| it.last_success?.parse::<Timestamp>().ok());
+    lines.extend(offsite.map(|time| {
+        let age = Timestamp::now().duration_since(time).as_mins().max(0);
+        let is_overdue = findings.iter().any(|it| it.code.as_deref() == Some("offsite_overdue"));
+        let age = if age < 120 { format!("{age} min") } else { format!("{} h", age / 60) };
+        let detail = format!("the newest off-site backup is from {time}, {age} ago");
+        let line = CheckResult::new("offsite", "cluster", Verdict::Pass, detail);
+        if is_overdue {
+            CheckResult { verdict: Verdict::Warn, ..line }.fix("see the lines below")
+        } else {
+            line
+        }
+    }));
     let mut pass = |check: &str, subject: &str, detail: Option<String>| {
         let mut found = findings.iter().filter(|it| it.check == check);
         if !found.any(|it| subject == "cluster" || it.subject == subject) {

@@ -153,6 +153,8 @@ export const TEAM = {
   'audit.remove_emoji': '{by} hat ein Emoji von {user} entfernt',
   'audit.revoke_reset': '{by} hat den Link zum Zurücksetzen des Passworts für {user} widerrufen',
   'audit.backup': '{by} hat ein Backup von Knoten {node} heruntergeladen',
+  'audit.offsite_on': 'Auf einem Server wurden die externen Backups eingeschaltet oder geändert',
+  'audit.offsite_off': 'Auf einem Server wurden die externen Backups ausgeschaltet',
   'audit.scheduled_backup': 'Knoten {node} hat ein geplantes Backup erstellt',
   'audit.delete_channel': '{by} hat {channel} gelöscht',
   'audit.delete_private_channel': '{by} hat einen privaten Kanal gelöscht',

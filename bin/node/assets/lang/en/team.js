@@ -153,6 +153,8 @@ export const TEAM = {
   'audit.remove_emoji': '{by} removed an emoji that {user} had added',
   'audit.revoke_reset': '{by} revoked the password-reset link for {user}',
   'audit.backup': '{by} downloaded a backup from node {node}',
+  'audit.offsite_on': 'Somebody on a server turned on or changed the off-site backups',
+  'audit.offsite_off': 'Somebody on a server turned off the off-site backups',
   'audit.scheduled_backup': 'Node {node} created a scheduled backup',
   'audit.delete_channel': '{by} deleted {channel}',
   'audit.delete_private_channel': '{by} deleted a private channel',

@@ -102,7 +102,8 @@ fn parse_interval(text: &str) -> Option<Duration> {
 }
 
 /// Parses a duration that may include days.
-pub(super) fn parse_days(text: &str) -> Option<Duration> {
+#[must_use]
+pub fn parse_days(text: &str) -> Option<Duration> {
     let span: Span = text.parse().ok()?;
     let signed = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
     Duration::try_from(signed).ok()

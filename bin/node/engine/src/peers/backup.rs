@@ -23,6 +23,9 @@ pub struct BackupStatus {
     /// The kind of that failure, if it has steps of its own. Clients get those in a finding.
     #[serde(skip)]
     pub(crate) cause: Option<BackupFailure>,
+    /// Whether the backups are on the data disk. Clients get that in a finding.
+    #[serde(skip)]
+    pub(crate) shares_data_disk: bool,
     /// The number of missing or damaged pieces that were written again since the node started.
     pub repaired_pieces: u64,
     /// The file names of the restore points that can no longer be restored, at most 16.
@@ -49,6 +52,7 @@ impl BackupStatus {
             failures: 0,
             error: None,
             cause: None,
+            shares_data_disk: false,
             repaired_pieces: 0,
             broken_points: Vec::new(),
         }

@@ -14,6 +14,7 @@ pub(crate) mod cluster;
 pub(crate) mod drift;
 pub(crate) mod exchange;
 pub(crate) mod host;
+pub(crate) mod offsite;
 
 use advice::Advice;
 use serde::{Deserialize, Serialize};
@@ -107,6 +108,15 @@ codes! {
     BackupOverdue "backup_overdue" Serious "backup";
     BackupRepaired "backup_repaired" Notice "backup";
     BackupBroken "backup_broken" Serious "backup";
+    OffsiteUnset "offsite_unset" Notice "offsite";
+    OffsiteLapsed "offsite_lapsed" Serious "offsite";
+    OffsitePending "offsite_pending" Notice "offsite";
+    OffsiteFailed "offsite_failed" Serious "offsite";
+    OffsiteOverdue "offsite_overdue" Serious "offsite";
+    OffsiteDamaged "offsite_damaged" Serious "offsite";
+    OffsiteConflict "offsite_conflict" Serious "offsite";
+    OffsiteNotDeleting "offsite_not_deleting" Warning "offsite";
+    OffsiteOtherSeries "offsite_other_series" Notice "offsite";
     MailPaused "mail_paused" Notice "email";
     MailDelayed "mail_delayed" Warning "email";
     NoAlertRecipient "no_alert_recipient" Notice "alerts";

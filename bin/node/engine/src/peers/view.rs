@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::{
     acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate, findings::NodeFinding,
+    offsite::OffsiteStatus,
 };
 use crate::clock::{ClockDoubt, ClockGap, FrozenTimestamps};
 
@@ -120,6 +121,9 @@ pub struct ClusterView {
     /// The responding node's scheduled backups. Absent if it takes none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
+    /// The cluster's off-site backups. Absent unless they are on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub offsite: Option<OffsiteStatus>,
     /// The build id of the responding node's web client. An open client with another build id is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<&'static str>,

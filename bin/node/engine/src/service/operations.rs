@@ -7,5 +7,6 @@ pub(super) mod health;
 mod level_hold;
 pub(super) mod membership;
 mod moving;
+mod offsite;
 mod time;
 pub mod verify;

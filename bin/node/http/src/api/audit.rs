@@ -66,7 +66,8 @@ pub(crate) struct AuditEntry {
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
     /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
     /// `usergroup` (with the group in `user`, while it exists), `delete_usergroup`,
-    /// `delete_channel` (without `channel` for a private one), `backup`, `create_bot`, `delete_bot`, `transfer_bot`,
+    /// `delete_channel` (without `channel` for a private one), `backup`, `offsite_on`, `offsite_off`,
+    /// `create_bot`, `delete_bot`, `transfer_bot`,
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
@@ -197,6 +198,7 @@ impl AuditEntry {
             AuditAction::Set(setting) => self.with_setting(setting),
             AuditAction::SecondFactorRemoved { .. } => Self { act: "remove_second_factor", ..self },
             AuditAction::SecretsDropped => Self { act: "drop_secrets", ..self },
+            AuditAction::OffsiteSet { enabled } => Self { act: offsite_act(enabled), ..self },
             AuditAction::SsoSignupSet { enabled, by_group } => {
                 let (enabled, by_group) = (Some(enabled), Some(by_group));
                 Self { act: "sso_signup", enabled, by_group, ..self }
@@ -220,9 +222,7 @@ impl AuditEntry {
             AuditAction::Exported { private } => {
                 Self { act: "exported", private: Some(private), ..self }
             }
-            AuditAction::UserGroup { deleted, .. } => {
-                Self { act: if deleted { "delete_usergroup" } else { "usergroup" }, ..self }
-            }
+            AuditAction::UserGroup { deleted, .. } => Self { act: group_act(deleted), ..self },
             AuditAction::TeamRenamed => Self { act: "team_name", ..self },
             AuditAction::FileLimitsSet { limits } => self.with_file_retention(limits.keep),
             AuditAction::ChannelRetentionSet { keep, .. } => self.with_channel_retention(keep),
@@ -292,6 +292,14 @@ const fn import_act(change: ImportChange) -> &'static str {
         ImportChange::Finished => "import_finished",
         ImportChange::Abandoned => "import_abandoned",
     }
+}
+
+const fn group_act(deleted: bool) -> &'static str {
+    if deleted { "delete_usergroup" } else { "usergroup" }
+}
+
+const fn offsite_act(enabled: bool) -> &'static str {
+    if enabled { "offsite_on" } else { "offsite_off" }
 }
 
 const fn bot_act(change: BotChange) -> &'static str {

@@ -48,6 +48,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("Replace", vec![("disk", json!(null))]),
         ("ConfirmTime", vec![("time", json!(null))]),
         ("DropSecrets", vec![("keep", json!(null))]),
+        ("SetOffsite", vec![("revision", json!(0)), ("setting", json!(null))]),
         ("ShownChannel", vec![("id", json!("1"))]),
         ("SetAddress", vec![("peer", json!("b:1"))]),
         ("Transfer", vec![("to", json!(2))]),

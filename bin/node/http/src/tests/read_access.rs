@@ -39,6 +39,8 @@ enum Needs {
     Nothing,
     Session,
     Admin,
+    /// A node's key, which no account has.
+    Host,
     /// An administrative record, which may name content that its reader cannot open in the chat.
     Record,
     /// The list of pending actions, which names a deleted channel to its former members.
@@ -56,6 +58,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/metrics", "", Needs::Session),
     ("/v1/admin/audit", "", Needs::Record),
     ("/v1/admin/backup", "", Needs::Record),
+    ("/v1/admin/offsite", "", Needs::Host),
     ("/v1/admin/cluster/bodies", "", Needs::Admin),
     ("/v1/admin/cluster/policy", "", Needs::Admin),
     ("/v1/admin/cluster/findings", "", Needs::Admin),
@@ -195,6 +198,7 @@ impl Loss {
         match needs {
             Needs::Nothing => StatusCode::OK,
             _ if self.hidden() == MARKERS => StatusCode::UNAUTHORIZED,
+            Needs::Host => StatusCode::FORBIDDEN,
             Needs::Admin | Needs::Record if self == Self::Demoted => StatusCode::FORBIDDEN,
             Needs::Channel if hides(CHANNEL) => StatusCode::NOT_FOUND,
             Needs::Attachment if hides(FILE_BYTES) => StatusCode::NOT_FOUND,
@@ -351,6 +355,7 @@ impl Team {
                 Needs::Nothing
                 | Needs::Session
                 | Needs::Admin
+                | Needs::Host
                 | Needs::Record
                 | Needs::Pending
                 | Needs::Channel => &self.message,
@@ -444,7 +449,9 @@ async fn violations(loss: Loss, document: &Value) -> Vec<String> {
             .await;
     let before = team.read_all(document).await;
     for reading in &before {
-        assert_eq!(reading.status, StatusCode::OK, "{reading:?}");
+        let status =
+            if reading.needs == Needs::Host { StatusCode::FORBIDDEN } else { StatusCode::OK };
+        assert_eq!(reading.status, status, "{reading:?}");
     }
     let in_chat = before.iter().filter(|reading| reading.needs != Needs::Record);
     let seen: BTreeSet<_> = in_chat.flat_map(|reading| reading.markers.clone()).collect();

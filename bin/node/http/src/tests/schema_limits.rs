@@ -52,7 +52,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
 ];
 
 /// Numeric body fields that take any value of their type.
-const UNLIMITED: [&str; 3] = ["upto", "to", "first"];
+const UNLIMITED: [&str; 4] = ["upto", "to", "first", "revision"];
 /// Signed fields, which the probe cannot fill. The service's tests cover their limits.
 const SIGNED: [&str; 1] = ["utc_offset"];
 

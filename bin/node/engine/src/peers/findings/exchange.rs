@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::NodeFinding;
 
 /// The time between a node's packets. Each is complete, so any may be lost.
-pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
+pub const INTERVAL: Duration = Duration::from_secs(5);
 /// A node that goes back to an older release stays reachable, but sends no more packets.
 pub(super) const VALID_FOR: Duration = Duration::from_mins(1);
 /// The findings in one packet. The admins' route has all.

@@ -4,12 +4,15 @@ mod team;
 mod watch;
 
 use std::{
-    sync::{MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Instant,
 };
 
 use advice::{Action, Advice, On};
-use chat::{Role, State, Usage, limits::SECOND_US};
+use chat::{
+    Role, State, Usage,
+    limits::{LEVEL_18, SECOND_US},
+};
 use election::Micros;
 use replicated_log::{addresses::differences, check::Memory as _, threads::memory::HostMemory};
 use tokio::task::spawn_blocking;
@@ -17,7 +20,10 @@ use wal::IndexSet;
 
 use crate::{
     clock::host_us,
-    peers::findings::{Code, NodeFinding, cluster, drift, exchange::HostReports, host},
+    peers::{
+        findings::{Code, NodeFinding, cluster, drift, exchange::HostReports, host, offsite},
+        offsite::Uploading,
+    },
     program_name::PROGRAM,
     service::{Caller, ClusterView, ReadError, RequestContext, Service, ServiceError},
     site::site,
@@ -34,6 +40,8 @@ const MAIL_WAIT_US_MAX: u64 = 600 * SECOND_US;
 pub(crate) struct Checks {
     /// The node is about to store its new address.
     pub(super) is_moving: bool,
+    /// The off-site backups of this node, while it leads.
+    pub(crate) uploading: Arc<Mutex<Uploading>>,
     /// The result of the last [`Service::scan`].
     scanned: Vec<NodeFinding>,
     reports: HostReports,
@@ -58,7 +66,7 @@ impl RequestContext {
 }
 
 impl Service {
-    pub(super) fn checks(&self) -> MutexGuard<'_, Checks> {
+    pub(crate) fn checks(&self) -> MutexGuard<'_, Checks> {
         self.shared.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -126,6 +134,7 @@ impl Service {
             Code::AddressChanged.finding(it.to_string(), site().move_node(id.into())).on(id)
         }));
         found.extend(self.recheck_finding(for_admin));
+        found.extend(self.offsite_findings(view, now_us));
         let (lost, is_leader) = (parts.history.lost(), self.is_leader());
         let state = parts.fold.state();
         found.extend(describe_lost(&state, &lost).map(|lost| {
@@ -146,6 +155,22 @@ impl Service {
                 let detail = "no owner has a confirmed e-mail address, so nobody gets alerts";
                 Code::NoAlertRecipient.finding(detail, "add one in your account settings")
             }));
+        }
+        found
+    }
+
+    fn offsite_findings(&self, view: &ClusterView, now_us: u64) -> Vec<NodeFinding> {
+        // A node that is catching up has an outdated record.
+        if !self.can_serve() {
+            return Vec::new();
+        }
+        let is_exposed =
+            view.level >= LEVEL_18 && view.backup.as_ref().is_some_and(|it| it.shares_data_disk);
+        let (record, uploading) = (self.offsite(), Arc::clone(&self.checks().uploading));
+        let mut found = offsite::of_cluster(&record, is_exposed, now_us);
+        if self.is_leader() {
+            let uploading = uploading.lock().unwrap_or_else(PoisonError::into_inner);
+            found.extend(offsite::of_leader(&record, &uploading, view.node, now_us));
         }
         found
     }

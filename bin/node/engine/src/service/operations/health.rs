@@ -9,7 +9,10 @@ use replicated_log::{node::corruption, peers::links::Cause, threads::system_time
 use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
-    peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
+    peers::{
+        ClusterView, certificate::PublicCertificate, cluster_status, offsite::OffsiteStatus,
+        timeline::TimelineEvent,
+    },
     seal::key_name,
     service::{RequestContext, Service, ServiceError, error::Kind},
     site::site,
@@ -66,6 +69,7 @@ impl Service {
             seal_keys,
             retention_overdue_h: (overdue_h > 0).then_some(overdue_h),
             backup: self.backup_status().clone(),
+            offsite: OffsiteStatus::of(&self.offsite()),
             timeline_tag: self.inner.timeline.tag(),
             ..view
         }

@@ -1,4 +1,4 @@
-//! Lists the serious findings for the [`Alerter`], and mails them to the owners.
+//! Mails to the owners: the serious findings for the [`Alerter`], and changes of off-site backups.
 
 use chat::{AccountId, email::Delivery};
 use machine::duties::{
@@ -8,7 +8,8 @@ use machine::duties::{
 
 use super::runner::Sender;
 use crate::service::{
-    NodeFinding, Service, ServiceError, Severity, features::email::parse_address,
+    Service, ServiceError, Severity,
+    features::email::{parse_address, text::Text},
 };
 
 impl Sender for Alerter {
@@ -23,31 +24,45 @@ impl Sender for Alerter {
         if findings.is_empty() {
             return Response::Mailed(false);
         }
-        let owners = Vec::from_iter(service.inner.fold.state().alert_recipients());
-        let mut is_sent = false;
-        for owner in owners {
-            match service.send_alert(owner, &findings, claim.to_us).await {
-                Ok(is_accepted) => is_sent |= is_accepted,
-                Err(error) => tracing::warn!(reason = error.message, "an alert was not sent"),
-            }
-        }
-        Response::Mailed(is_sent)
+        let text = |owner| service.writer(owner).alert(&findings);
+        Response::Mailed(service.mail_owners("alert", claim.to_us, text).await)
     }
 }
 
 impl Service {
-    async fn send_alert(
+    /// Tells the owners that off-site backups now go to this URL, or nowhere.
+    pub(crate) async fn mail_offsite_change(self, place: Option<String>) {
+        if self.mailer().is_ok() && !self.inner.fold.state().settings().email_paused {
+            let text = |owner| self.writer(owner).offsite_change(place.as_deref());
+            self.mail_owners("offsite", self.clock_us(), text).await;
+        }
+    }
+
+    /// Returns whether the relay has accepted a mail to any owner.
+    async fn mail_owners(&self, kind: &str, now_us: u64, text: impl Fn(AccountId) -> Text) -> bool {
+        let owners = Vec::from_iter(self.inner.fold.state().alert_recipients());
+        let mut is_sent = false;
+        for owner in owners {
+            match self.mail_owner(owner, text(owner), kind, now_us).await {
+                Ok(is_accepted) => is_sent |= is_accepted,
+                Err(error) => tracing::warn!(reason = error.message, "an alert was not sent"),
+            }
+        }
+        is_sent
+    }
+
+    async fn mail_owner(
         &self,
         owner: AccountId,
-        findings: &[NodeFinding],
+        text: Text,
+        kind: &str,
         now_us: u64,
     ) -> Result<bool, ServiceError> {
         let Some(contact) = self.inner.fold.state().contact(owner).cloned() else {
             return Ok(false);
         };
         let to = parse_address(&self.open_address(&contact.address)?)?;
-        let text = self.writer(owner).alert(findings);
-        let mail = text.mail(to, format!("alert.{owner}.{now_us}"), now_us);
+        let mail = text.mail(to, format!("{kind}.{owner}.{now_us}"), now_us);
         Ok(matches!(self.deliver_mail(&mail).await?.0, mail::Response::Final(Delivery::Sent)))
     }
 }

@@ -8,6 +8,8 @@
 mod directory;
 mod former;
 mod incremental;
+mod offsite;
+mod packing;
 mod pieces;
 #[cfg(test)]
 mod tests;
@@ -30,8 +32,9 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
+pub use self::offsite::OffsiteHost;
 use self::{
-    directory::{BackupFile, Directory, cluster_prefix},
+    directory::{BackupFile, Directory, cluster_prefix, shares_space},
     former::Team,
     pieces::{Broken, Inventory, Turn},
     writer::Written,
@@ -46,7 +49,8 @@ use crate::{
     fold::LiveError,
     genesis::Genesis,
     peers::{backup::BackupFailure, findings::host::is_backup_current},
-    service::{BackupStatus, ReadError, Service},
+    seal::SealError,
+    service::{BackupStatus, ReadError, Service, SystemError},
     units::format_size,
 };
 
@@ -100,6 +104,18 @@ enum ScheduledError {
     Thread(#[source] io::Error),
     #[error("the backup was interrupted")]
     Interrupted,
+    #[error(transparent)]
+    Bucket(#[from] ::offsite::Error),
+    #[error(transparent)]
+    Seal(#[from] SealError),
+    #[error("cannot read the node's configuration")]
+    Config(#[source] FileError),
+    #[error("the backup failed its check, so it replaces no older one")]
+    FailedCheck(#[source] CheckError),
+    #[error("the upload was not recorded in the log")]
+    NotCommitted(#[source] SystemError),
+    #[error("the next round continues the upload")]
+    RoundIsOver,
 }
 
 impl Service {
@@ -128,6 +144,9 @@ impl Service {
         let location = (dir.clone(), config.clone());
         let newest = on_thread(move |_| Directory::open(location.0, &location.1, store)?.newest());
         let mut due = Instant::now();
+        let paths = (dir.clone(), config.node.data_dir.clone());
+        let shares_disk = on_thread(move |_| Ok(shares_space(&paths.0, &paths.1).unwrap_or(false)));
+        status.shares_data_disk = shares_disk.await.unwrap_or(false);
         // If the directory is unusable, the first attempt reports that.
         if let Ok(Some(newest)) = newest.await {
             due += first_delay(every, newest.time_s, now_s());
@@ -390,7 +409,13 @@ fn record_failure(status: &mut BackupStatus, error: &ScheduledError) {
         | ScheduledError::Incomplete(_)
         | ScheduledError::Snapshot(_)
         | ScheduledError::Body(_)
-        | ScheduledError::Thread(_) => None,
+        | ScheduledError::Thread(_)
+        | ScheduledError::Bucket(_)
+        | ScheduledError::Seal(_)
+        | ScheduledError::Config(_)
+        | ScheduledError::FailedCheck(_)
+        | ScheduledError::NotCommitted(_)
+        | ScheduledError::RoundIsOver => None,
     };
     let error = chain(error);
     // An outage would otherwise repeat the same line every few seconds.

@@ -241,6 +241,27 @@ impl Writer {
         Text { subject, body: format!("{lead}\n\n{items}\n\n{end}\n{address}/#/cluster\n") }
     }
 
+    /// The notice to an owner that off-site backups now go to this URL, or nowhere.
+    pub(crate) fn offsite_change(&self, place: Option<&str>) -> Text {
+        let Self { team, address, .. } = self;
+        let (subject, on, off, end) = self.choose(
+            (
+                format!("[{team}] The off-site backups were changed"),
+                format!("Encrypted backups of {team} now go to:"),
+                format!("The off-site backups of {team} were turned off."),
+                "Only somebody with access to one of the servers can do this. If you did not expect it, check them.",
+            ),
+            (
+                format!("[{team}] Die externen Backups wurden geändert"),
+                format!("Verschlüsselte Backups von {team} gehen jetzt an:"),
+                format!("Die externen Backups von {team} wurden ausgeschaltet."),
+                "Das kann nur, wer Zugriff auf einen der Server hat. Wenn du damit nicht gerechnet hast, prüfe sie.",
+            ),
+        );
+        let lead = place.map_or(off, |place| format!("{on}\n{place}"));
+        Text { subject, body: format!("{lead}\n\n{end}\n{address}/help/operations/offsite\n") }
+    }
+
     /// A notification of `missed`, and of further conversations if `count` is greater.
     pub(crate) fn notification(&self, missed: &[Missed], count: usize, unsubscribe: &Link) -> Text {
         let team = &self.team;

@@ -289,7 +289,7 @@ fn measure(path: &Path) -> Result<(u64, u64), FileError> {
 }
 
 /// Whether writing to one directory may reduce the free space of the other.
-fn shares_space(one: &Path, other: &Path) -> io::Result<bool> {
+pub(super) fn shares_space(one: &Path, other: &Path) -> io::Result<bool> {
     let may_share_pool = file_system(one).is_some_and(|kind| {
         POOLED_FILE_SYSTEMS.contains(&kind) && file_system(other) == Some(kind)
     });

@@ -7,13 +7,19 @@ use tempfile::TempDir;
 use wal::{Entry, EntryKind, Log, Op};
 
 use super::{
-    super::{directory::file_names, former, pieces::Turn},
+    super::{
+        directory::file_names,
+        former,
+        packing::{MERGED_PIECES, full_bytes},
+        pieces::Turn,
+    },
     *,
 };
 use crate::{
     backup::{Head, contents::Contents},
     fold::{BodySelection, fold_into},
     history::History,
+    service::operations::backup::Entries,
     test_log,
 };
 
