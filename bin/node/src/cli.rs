@@ -13,6 +13,7 @@ pub(crate) mod local_http;
 pub(crate) mod man;
 pub(crate) mod manifests;
 pub(crate) mod node_files;
+pub(crate) mod offsite;
 pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;

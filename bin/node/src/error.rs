@@ -169,6 +169,14 @@ impl NodeError {
         move |source| FileError::io(action, path)(source).into()
     }
 
+    /// Appends a clause to an error that is only a message.
+    pub(crate) fn followed_by(mut self, clause: &str) -> Self {
+        if let Self::Usage(text) | Self::NotReady(text) | Self::Failed(text) = &mut self {
+            text.extend(["; ", clause]);
+        }
+        self
+    }
+
     /// The steps that an operator must take, if they are not in the message.
     pub fn advice(&self) -> Advice {
         if let (None, Self::Core(CoreError::State(StateError::Panicked { index, .. }))) =

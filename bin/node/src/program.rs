@@ -82,6 +82,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Setup(args))) => setup::command(&args, gateways),
         (None, Some(Command::Invite(args))) => invite::command(&args),
         (None, Some(Command::Join(args))) => join::command(&args, gateways),
+        (None, Some(Command::Offsite(command))) => cli::offsite::command(&command),
         (None, Some(Command::Retire(args))) => print(&retire::command(&args)?),
         (None, Some(Command::Init(args))) => print(&init::command(&args)?),
         (None, Some(Command::Certs(command))) => print(&cli::certs::command(&command)?),

@@ -232,6 +232,7 @@ impl Node {
         let listener = http_options::bind(config)?;
         let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
+        let offsite_host = crate::cli::offsite::saved_config::host(config)?;
         let draining = watch::Sender::new(false);
         let (log, service, presence_peers) =
             start_service(config, &genesis, opening, monitor, draining.subscribe()).await?;
@@ -265,6 +266,8 @@ impl Node {
         let backups =
             service.clone().take_scheduled_backups(config.clone(), store, close_out.clone());
         gateways.spawn(backups.map(Ok));
+        let offsite = service.clone().take_offsite_backups(offsite_host, close_out.clone());
+        gateways.spawn(offsite.map(Ok));
         let (peers, stop) = (presence_peers.outgoing.clone(), close_out.clone());
         gateways.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
         let data_dir = config.node.data_dir.clone();

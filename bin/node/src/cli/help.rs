@@ -4,7 +4,7 @@ use clap::Command;
 
 const TASKS: [(&str, &[&str]); 5] = [
     ("Trial", &["dev", "demo"]),
-    ("Setup", &["setup", "invite", "join", "retire"]),
+    ("Setup", &["setup", "invite", "join", "offsite", "retire"]),
     ("Manual setup and container", &["init", "install", "certs", "container"]),
     (
         "Check and repair",

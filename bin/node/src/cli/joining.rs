@@ -15,11 +15,11 @@
 //! - `join` never deletes the data of a node that has run;
 //! - either side can be killed at any step, and repeating the commands finishes the work.
 
-mod channel;
-mod host;
+pub(super) mod channel;
+pub(super) mod host;
 pub(crate) mod invite;
 pub(crate) mod join;
-mod local_node;
+pub(super) mod local_node;
 mod move_node;
 mod new_node;
 mod readmit;

@@ -5,6 +5,7 @@
 //! - the `wal` crate, not this module, determines a log's contents and integrity;
 //! - the full report is printed before the command fails.
 
+pub(crate) mod args;
 mod changes;
 mod live_inspect;
 mod repair;
@@ -20,11 +21,11 @@ use engine::file_error::FileError;
 use serde::Serialize;
 use wal::{Inspection, Io, RealIo};
 
-use self::report::{Report, Verdict};
-use crate::{
-    NodeError,
-    cli::{args::WalCommand, output::print},
+use self::{
+    args::WalCommand,
+    report::{Report, Verdict},
 };
+use crate::{NodeError, cli::output::print};
 
 const DATA_DIR_HINT: &str = "pass a node's data directory (`data_dir` in its node.toml)";
 

@@ -1,6 +1,7 @@
 //! Gives the service its SMTP, LDAP and HTTP clients. The last share the settings of `[outbound]`, and each has its own request limit.
 
 use std::{
+    fmt::Display,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -19,24 +20,36 @@ use crate::error::NodeError;
 
 /// Validates `[outbound]` and creates a client, which also trusts the roots in `acme_ca`.
 pub(crate) fn build(config: &Config, acme_ca: Option<&PathBuf>) -> Result<Client, NodeError> {
-    let invalid = |keys: &str, problem: String| {
-        NodeError::Usage(format!("{}: check {keys}: {problem}", config.file.display()))
-    };
+    let keys = if acme_ca.is_some() { "acme.ca_file and [outbound]" } else { "[outbound]" };
+    Client::new(&options(config, acme_ca)?).map_err(|error| invalid(config, keys, &error))
+}
+
+fn invalid(config: &Config, keys: &str, problem: &dyn Display) -> NodeError {
+    NodeError::Usage(format!("{}: check {keys}: {problem}", config.file.display()))
+}
+
+/// The settings of such a client.
+pub(crate) fn options(
+    config: &Config,
+    acme_ca: Option<&PathBuf>,
+) -> Result<outbound::Options, NodeError> {
     let credentials = config.outbound.proxy_credentials_file.as_ref().map(|file| {
         read_credentials(file).map_err(|error| {
-            invalid("outbound.proxy_credentials_file", format!("{}: {error}", file.display()))
+            invalid(
+                config,
+                "outbound.proxy_credentials_file",
+                &format!("{}: {error}", file.display()),
+            )
         })
     });
-    let options = outbound::Options {
+    Ok(outbound::Options {
         allowed_networks: config.outbound.allowed_networks.clone(),
         allowed_hosts: config.outbound.allowed_hosts.clone(),
         proxy: config.outbound.proxy.as_ref().map(ClientUrl::to_string),
         no_proxy: config.outbound.no_proxy.clone(),
         proxy_credentials: credentials.transpose()?,
         ca_files: config.outbound.ca_file.iter().chain(acme_ca).cloned().collect(),
-    };
-    let keys = if acme_ca.is_some() { "acme.ca_file and [outbound]" } else { "[outbound]" };
-    Client::new(&options).map_err(|error| invalid(keys, error.to_string()))
+    })
 }
 
 fn read_credentials(file: &Path) -> io::Result<(String, String)> {
@@ -65,9 +78,7 @@ pub(super) fn install(client: Client, config: &Config, service: &Service) -> Res
 
 /// Creates the client for `[ldap]`. The directory is not contacted, so it may be down.
 fn configure_ldap(config: &Config, ldap: &Ldap, service: &Service) -> Result<(), NodeError> {
-    let invalid = |key: &str, problem: String| {
-        NodeError::Usage(format!("{}: check {key}: {problem}", config.file.display()))
-    };
+    let invalid = |key: &str, problem: String| invalid(config, key, &problem);
     let password = sso_client::read_secret(&ldap.bind_password_file)
         .map_err(|error| invalid("ldap.bind_password_file", error.to_string()))?;
     let ca = ldap.ca.as_ref().map(std::fs::read).transpose();

@@ -57,7 +57,7 @@ pub(super) enum DialError {
 
 /// Runs a future on this thread, which may block. Another one keeps the connections alive. All sockets are closed when
 /// this returns.
-pub(super) fn block_on<T>(
+pub(crate) fn block_on<T>(
     work: impl Future<Output = Result<T, NodeError>>,
 ) -> Result<T, NodeError> {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();

@@ -62,7 +62,7 @@ pub(super) struct Staging<'a> {
 }
 
 impl Host {
-    pub(super) fn etc(&self) -> &Path {
+    pub(crate) fn etc(&self) -> &Path {
         self.dir.as_deref().unwrap_or_else(|| Path::new(NODE_DIR))
     }
 
@@ -87,7 +87,7 @@ impl Host {
     }
 
     /// Returns the node that this host already has.
-    pub(super) fn node(&self) -> Result<Option<Config>, NodeError> {
+    pub(crate) fn node(&self) -> Result<Option<Config>, NodeError> {
         self.check_access()?;
         let file = self.etc().join("node.toml");
         Ok(file.exists().then(|| Config::read(&file)).transpose()?)
@@ -222,7 +222,7 @@ impl Host {
     }
 
     /// Spells the commands for this place.
-    pub(super) fn site(&self) -> Site {
+    pub(crate) fn site(&self) -> Site {
         Site::new(PROGRAM.as_str(), self.etc())
     }
 }
@@ -306,7 +306,7 @@ pub(super) fn check_client_port(address: SocketAddr) -> Result<(), NodeError> {
     bound.map(drop).map_err(|source| NodeError::Listen { what: "clients", address, source })
 }
 
-fn remove_dir(dir: &Path) -> Result<(), NodeError> {
+pub(super) fn remove_dir(dir: &Path) -> Result<(), NodeError> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(NodeError::io("remove", dir)),

@@ -1,4 +1,4 @@
-//! The requests of `invite` to the node on its own host.
+//! The requests of `invite` and `offsite` to the node on its own host.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use engine::{
     config::{ClusterNode, Config, HostPort, NODE_ID_MAX},
     joining::signature::{RequestKey, SignedRequest},
 };
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -22,12 +22,12 @@ use crate::{
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// A longer wait is explained.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The part of the cluster status that `invite` needs.
 #[derive(Debug, Deserialize)]
-pub(super) struct Status {
-    pub(super) level: u16,
+pub(crate) struct Status {
+    pub(crate) level: u16,
     pub(super) nodes: Vec<Member>,
     /// The nodes that run without being members, or with another disk than the member's.
     pub(super) joiners: Vec<u64>,
@@ -69,21 +69,25 @@ impl Member {
     }
 }
 
-pub(super) struct LocalNode<'a> {
+pub(crate) struct LocalNode<'a> {
     config: &'a Config,
     key: RequestKey,
 }
 
 impl<'a> LocalNode<'a> {
-    pub(super) fn new(config: &'a Config) -> Result<Self, NodeError> {
+    pub(crate) fn new(config: &'a Config) -> Result<Self, NodeError> {
         Ok(Self { config, key: RequestKey::derive(&node_files::read(&config.tls.key)?) })
     }
 
     /// Returns the status once the cluster can change its members.
-    pub(super) async fn status(&self) -> Result<Status, NodeError> {
-        let status = self.call("GET", "/v1/cluster", "").await?;
-        serde_json::from_value(status)
-            .map_err(|error| NodeError::Failed(format!("cannot read the cluster status: {error}")))
+    pub(crate) async fn status(&self) -> Result<Status, NodeError> {
+        self.get("/v1/cluster").await
+    }
+
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, NodeError> {
+        serde_json::from_value(self.call("GET", path, "").await?).map_err(|error| {
+            NodeError::Failed(format!("cannot read the response to {path}: {error}"))
+        })
     }
 
     /// Adds a learner. Returns false if another node has its id.
@@ -100,7 +104,12 @@ impl<'a> LocalNode<'a> {
     }
 
     /// All of these requests are idempotent.
-    async fn call(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
+    pub(crate) async fn call(
+        &self,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> Result<Value, NodeError> {
         let (started, mut has_noted) = (Instant::now(), false);
         loop {
             match self.attempt(method, path, body) {
@@ -117,7 +126,7 @@ impl<'a> LocalNode<'a> {
 
     fn attempt(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
         let not_ready = |reason: &str| {
-            NodeError::NotReady(format!("this host's node cannot admit another: {reason}"))
+            NodeError::NotReady(format!("this host's node cannot change the cluster: {reason}"))
         };
         let now_s = host_us() / SECOND_US;
         let signature = self.key.sign(SignedRequest { method, path, body: body.as_bytes() }, now_s);
@@ -131,6 +140,9 @@ impl<'a> LocalNode<'a> {
                     self.config.listen.client
                 ))
             })?;
+        if response.split(' ').nth(1) == Some("204") {
+            return Ok(Value::Null);
+        }
         let json =
             response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
         let json: Value = json.ok_or_else(|| not_ready(&local_http::reason(&response)))?;

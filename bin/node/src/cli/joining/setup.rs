@@ -1,6 +1,10 @@
 //! `node setup`: `init` or `restore` for one node, followed by `install` and a start.
 
-use std::{fs, net::SocketAddr, path::PathBuf};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use advice::On;
 use clap::Args;
@@ -10,12 +14,12 @@ use engine::{
     config::{Config, HostPort},
     durable_fs::{self, Access},
     program_name::PROGRAM,
-    seal::{SealKey, key_path},
+    seal::{SEAL_KEY_FILE, SealKey, key_path},
 };
 
 use super::{
     channel,
-    host::{Host, check_client_port},
+    host::{Host, Staging, check_client_port, remove_dir},
     move_node, new_node,
 };
 use crate::{
@@ -25,6 +29,7 @@ use crate::{
         init::{self, Layout, Plan, PlannedNode},
         manifests::PlatformArgs,
         node_files,
+        offsite::{self, FetchOptions, fetch::fetch, saved_config::SavedConfig},
         output::print,
         public::{PUBLIC_CERT, PUBLIC_KEY, PublicArgs, PublicTls},
         restore::{self, RestoreOptions},
@@ -39,7 +44,7 @@ use crate::{
     after_help = format!("The node takes hourly backups. With --dir, it runs in the foreground. Repeating the command finishes an \
     interrupted setup, and starts the node.\n\nExamples:\n  sudo {PROGRAM} setup chat1.example.org --public \
     https://chat.example.org --acme\n  {PROGRAM} setup 192.0.2.1 --dir team\n  sudo {PROGRAM} setup chat1.example.org \
-    --from friday.backup --seal-key seal.key\n  sudo {PROGRAM} setup 192.0.2.9 --move")
+    --from https://s3.example.org/BUCKET/PREFIX\n  sudo {PROGRAM} setup chat1.example.org --from friday.backup --seal-key seal.key\n  sudo {PROGRAM} setup 192.0.2.9 --move")
 )]
 pub(crate) struct SetupArgs {
     /// The name or IP address at which other hosts reach this one, with an optional peer port (default 7410). The
@@ -59,12 +64,17 @@ pub(crate) struct SetupArgs {
     /// The sign-up policy for everyone except the owner.
     #[arg(long, value_name = "WHO", default_value = "invite", conflicts_with = "from")]
     registration: RegistrationPolicy,
-    /// Restore this backup: a file, `-` for standard input, or a restore point (`*.point`).
+    /// Restore this backup: the URL of off-site backups, a file, `-` for standard input, or a restore point (`*.point`).
     #[arg(long, value_name = "BACKUP", help_heading = "Restore options")]
     from: Option<PathBuf>,
     #[command(flatten, next_help_heading = "Restore options")]
     restore: RestoreOptions,
+    #[command(flatten, next_help_heading = "Options for a URL in --from")]
+    fetch: FetchOptions,
 }
+
+/// The directory in which an off-site backup waits for its restore. It outlasts an interruption.
+const DOWNLOAD_DIR: &str = "offsite-download";
 
 /// Runs the command.
 pub(crate) fn command(args: &SetupArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
@@ -90,12 +100,14 @@ pub(super) fn prepare(args: &SetupArgs) -> Result<String, NodeError> {
         return differs("does not have this public URL");
     }
     if let Some(backup) = &args.from {
-        let text = node_files::read(&config.file)?;
-        if !String::from_utf8_lossy(&text)
-            .contains(&origin(restore::open(backup)?.head(), &args.restore))
-        {
+        let origin = match args.offsite_origin()? {
+            Some(origin) => origin,
+            None => origin(&describe(restore::open(backup)?.head()), &args.restore),
+        };
+        if !String::from_utf8_lossy(&node_files::read(&config.file)?).contains(&origin) {
             return differs("was not restored from this backup with these flags");
         }
+        remove_dir(&args.host.state().join(DOWNLOAD_DIR))?;
     }
     Ok(format!(
         "This host is already set up, and keeps the settings in {}.\n\n",
@@ -103,27 +115,90 @@ pub(super) fn prepare(args: &SetupArgs) -> Result<String, NodeError> {
     ))
 }
 
-fn create(args: &SetupArgs) -> Result<String, NodeError> {
-    new_node::check_address(&args.at, args.public.public.as_ref())?;
-    let node = PlannedNode {
-        public: args.public.check()?,
-        ..PlannedNode::public(NodeId(1), args.at.clone())
-    };
-    let has_own_certificate =
-        node.public.as_ref().is_some_and(|it| matches!(it.tls, PublicTls::Files));
-    let supplied = if has_own_certificate { [PUBLIC_CERT, PUBLIC_KEY].as_slice() } else { &[] };
-    if supplied.iter().any(|name| !args.host.etc().join(name).is_file()) {
-        return Err(NodeError::Usage(format!(
-            "--public needs a certificate: add --acme or --proxy, or first put {PUBLIC_CERT} and {PUBLIC_KEY} into {}",
-            args.host.etc().display()
-        )));
+impl SetupArgs {
+    /// The URL in `--from`, or a directory that was copied from one.
+    fn offsite(&self) -> Result<Option<&Path>, NodeError> {
+        match &self.from {
+            Some(from) if offsite::location(from)?.is_some() || from.is_dir() => Ok(Some(from)),
+            _ if self.fetch == FetchOptions::default() => Ok(None),
+            _ => Err(NodeError::Usage("the flags for a bucket need its URL in --from".to_owned())),
+        }
     }
-    channel::bind(SocketAddr::new(node.listen, node.peer.port))?;
-    check_client_port(SocketAddr::new(node.listen, node.client_port()))?;
 
-    let staging = args.host.stage(args.restore.seal_key.as_deref())?;
+    fn offsite_origin(&self) -> Result<Option<String>, NodeError> {
+        let source = |from| {
+            format!("{from:?} at point {:?}", self.fetch.point.as_deref().unwrap_or("newest"))
+        };
+        Ok(self.offsite()?.map(|from| origin(&source(from), &self.restore)))
+    }
+
+    /// Validates the addresses, and that the node can listen. Returns it with the files of its public certificate.
+    fn plan_node(
+        &self,
+        saved: Option<&SavedConfig>,
+    ) -> Result<(PlannedNode, Vec<PathBuf>), NodeError> {
+        new_node::check_address(&self.at, self.public.public.as_ref())?;
+        let node = PlannedNode {
+            public: self.public.check()?,
+            ..PlannedNode::public(NodeId(1), self.at.clone())
+        };
+        let has_own_certificate =
+            node.public.as_ref().is_some_and(|it| matches!(it.tls, PublicTls::Files));
+        let names = if has_own_certificate { [PUBLIC_CERT, PUBLIC_KEY].as_slice() } else { &[] };
+        let in_etc =
+            names.iter().map(|name| Some(self.host.etc().join(name)).filter(|it| it.is_file()));
+        let in_backup = || {
+            let saved = saved.filter(|it| it.public().public == self.public.public)?;
+            names.iter().map(|name| saved.file(name)).collect()
+        };
+        let Some(certificate) = in_etc.collect::<Option<_>>().or_else(in_backup) else {
+            return Err(NodeError::Usage(format!(
+                "--public needs a certificate: add --acme or --proxy, or first put {PUBLIC_CERT} and {PUBLIC_KEY} into {}",
+                self.host.etc().display()
+            )));
+        };
+        channel::bind(SocketAddr::new(node.listen, node.peer.port))?;
+        check_client_port(SocketAddr::new(node.listen, node.client_port()))?;
+        Ok((node, certificate))
+    }
+}
+
+fn create(args: &SetupArgs) -> Result<String, NodeError> {
+    let Some(place) = args.offsite()? else {
+        args.plan_node(None)?;
+        return build(args, args.host.stage(args.restore.seal_key.as_deref())?, None);
+    };
+    // An occupied port must not show only after hours of downloading.
+    channel::bind(SocketAddr::new(
+        PlannedNode::public(NodeId(1), args.at.clone()).listen,
+        args.at.port,
+    ))?;
+    let (staging, download) =
+        (args.host.stage(args.restore.seal_key.as_deref())?, args.host.state().join(DOWNLOAD_DIR));
+    let fetched = fetch(place, &download, &args.fetch)?;
+    let (saved, mut local) = (SavedConfig::read(&fetched.config)?, args.clone());
+    local.from = Some(fetched.point);
+    if local.public.public.is_none() {
+        local.public = saved.public();
+    }
+    if local.restore.seal_key.is_none() && !local.restore.forget_sealed {
+        local.restore.seal_key = saved.file(SEAL_KEY_FILE);
+    }
+    let text = build(&local, staging, args.offsite_origin()?.map(|origin| (&saved, origin)))?;
+    remove_dir(&download)?;
+    Ok(text)
+}
+
+/// Builds and installs the node. `offsite` has the configuration of an off-site backup, and its [`origin`].
+fn build(
+    args: &SetupArgs,
+    staging: Staging<'_>,
+    offsite: Option<(&SavedConfig, String)>,
+) -> Result<String, NodeError> {
+    let (saved, mut comment) = offsite.unzip();
+    let (node, certificate) = args.plan_node(saved)?;
     let layout = Layout::new(&staging.path());
-    let (mut owner_token, mut comment, mut notices) = (None, String::new(), String::new());
+    let (mut owner_token, mut notices) = (None, String::new());
     let plan = if let Some(backup) = &args.from {
         let restored = restore::create(&RestoreArgs {
             file: backup.clone(),
@@ -134,10 +209,16 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
             containers: PlatformArgs::default(),
             options: args.restore.clone(),
         })?;
-        comment = origin(&restored.head, &args.restore);
+        comment.get_or_insert_with(|| origin(&describe(&restored.head), &args.restore));
+        let configuration = if saved.is_some() {
+            "It has the old node's settings, except for its members, listeners and fence command. Off-site backups are \
+             paused until you turn them on again, which creates a new recovery key."
+        } else {
+            "A backup has no node.toml. Add any [ldap], [sso], [email], [outbound], [previews] and [push] sections, and \
+             restart the node before you invite other hosts."
+        };
         notices = format!(
-            "It has the old cluster's data up to entry {}.\n\n{}A backup has no node.toml. Add any [ldap], [sso], [email], \
-             [outbound], [previews] and [push] sections, and restart the node before you invite other hosts.\n\n",
+            "It has the old cluster's data up to entry {}.\n\n{}{configuration}\n\n",
             restored.head.index, restored.notices
         );
         restored.plan
@@ -149,34 +230,48 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
         owner_token = Some(init::create(&layout, &plan)?);
         plan
     };
-    let node_dir = layout.node(node.id);
+    let (node_dir, backup_dir) = (layout.node(node.id), args.host.backup_dir());
     init::share_ca_key(&layout, node.id)?;
-    let text = comment
+    let sections = match saved {
+        Some(saved) => saved.shared_sections(&node_dir, backup_dir)?,
+        None => init::backup_toml(backup_dir),
+    };
+    let text = comment.unwrap_or_default()
         + &init::node_toml(&node, &plan.name, &[node.listed()])
-        + &init::backup_toml(args.host.backup_dir());
+        + &sections;
     durable_fs::replace_file(&node_dir.join("node.toml"), text.as_bytes(), Access::Public)?;
-    for name in supplied {
-        durable_fs::link_file(&args.host.etc().join(name), &node_dir.join(name))?;
+    for file in &certificate {
+        durable_fs::link_file(file, &node_dir.join(file.file_name().unwrap_or_default()))?;
     }
     staging.install(&node_dir, owner_token.as_deref())?;
     let public = node
         .public
         .as_ref()
-        .filter(|_| !has_own_certificate)
+        .filter(|_| certificate.is_empty())
         .map(|it| it.instructions("this host"));
+    let backups = if saved.is_some() {
+        String::new()
+    } else {
+        format!(
+            "Each node keeps its last 48 hourly backups in {}, so deleted messages stay there for two days. They are lost \
+             with the hosts, unless you turn on off-site backups, or copy that directory elsewhere.\n",
+            args.host.etc().join(backup_dir).display()
+        )
+    };
     Ok(format!(
-        "Created cluster \"{}\" in {}.\n\n{notices}{}Each node keeps its last 48 hourly backups in {}, so deleted \
-         messages stay there for two days. Copy that directory to another machine regularly, or the backups are lost with \
-         this host.\n",
+        "Created cluster \"{}\" in {}.\n\n{notices}{}{backups}",
         plan.name,
         args.host.etc().display(),
-        public.unwrap_or_default(),
-        args.host.etc().join(args.host.backup_dir()).display()
+        public.unwrap_or_default()
     ))
 }
 
+fn describe(backup: &Head) -> String {
+    format!("the backup of entry {} at log time {}", backup.index, backup.time_us)
+}
+
 /// The comment in `node.toml` by which a repeated command recognizes its backup.
-fn origin(backup: &Head, options: &RestoreOptions) -> String {
+fn origin(source: &str, options: &RestoreOptions) -> String {
     let flags = [
         (options.forget_sealed, " --forget-sealed"),
         (options.drop_invites, " --drop-invites"),
@@ -185,10 +280,7 @@ fn origin(backup: &Head, options: &RestoreOptions) -> String {
     ];
     let flags: String =
         flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect();
-    format!(
-        "# Restored from the backup of entry {} at log time {}{flags}\n",
-        backup.index, backup.time_us
-    )
+    format!("# Restored from {source}{flags}\n")
 }
 
 fn next_steps(host: &Host, config: &Config) -> String {
@@ -204,9 +296,10 @@ fn next_steps(host: &Host, config: &Config) -> String {
         ""
     };
     format!(
-        "Save a copy of {} on another machine: restoring a backup needs it.\n{warning}\n{link}\n\
-         Add each further host:          {}\n",
+        "Save a copy of {} on another machine: restoring a local backup needs it.\n{warning}\n{link}\n\
+         Add each further host:          {}\nBack up to an S3 bucket:        {}\n",
         key_path(config).display(),
-        host.site().command("invite HOST", &On::Here)
+        host.site().command("invite HOST", &On::Here),
+        host.site().command("offsite on https://ENDPOINT/BUCKET/PREFIX", &On::Here)
     )
 }

@@ -19,7 +19,7 @@ use super::{
     text, to_json,
     verify::{verify, verify_through},
 };
-use crate::{NodeError, cli::args::WalRepairArgs};
+use crate::{NodeError, cli::wal::args::WalRepairArgs};
 
 /// The actual or planned changes, and the resulting state of the log.
 #[derive(Debug, Serialize)]

@@ -1,0 +1,333 @@
+//! `node offsite on` and `off`.
+//!
+//! Invariants:
+//! - the setting changes only after the bucket has passed a trial, and the operator has the recovery key;
+//! - the recovery key never leaves this process, except to the terminal or to a new file.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use advice::On;
+use chat::{
+    limits::LEVEL_18,
+    offsite::{EVERY_S_MAX, KEEP},
+};
+use clap::Args;
+use engine::{
+    config::{Config, parse_days},
+    durable_fs::{self, Access},
+    offsite_target::SealedTarget,
+    program_name::PROGRAM,
+    seal::{SealError, SealKey, key_path},
+    service::{NodeFinding, REPORT_INTERVAL},
+    units::format_duration,
+};
+use http_api::{OffsiteRecord, OffsiteSetting, SetOffsite};
+use offsite::{Bucket, Location, RecoveryKey, SeriesKey};
+use tokio::time::{Instant, sleep};
+
+use super::access::{BucketOptions, ask_key, require_terminal};
+use crate::{
+    NodeError,
+    cli::{
+        joining::{
+            channel::block_on,
+            host::Host,
+            local_node::{LocalNode, POLL_INTERVAL},
+        },
+        output::{note, print},
+    },
+    run::outbound_clients,
+};
+
+const ROUTE: &str = "/v1/admin/offsite";
+const EVERY_S_DEFAULT: u64 = 3_600;
+const KEEP_DEFAULT: u64 = 48;
+/// At a lower rate, providers end a request as idle.
+const BITS_PER_S_MIN: u64 = 64_000;
+
+/// `node offsite on`
+#[derive(Args, Clone, Debug)]
+#[command(after_help = format!("Run this on any host of the cluster. It tests the bucket, shows a new recovery key, and follows the \
+    first backup; interrupting that is harmless. Repeating it with the same URL, or none, keeps the key and all values that you do \
+    not name, and starts a backup at once.\n\nExample:\n  sudo {PROGRAM} offsite on https://s3.example.org/BUCKET/PREFIX\n\n\
+    Exit codes: 0 a backup is in the bucket, 1 failure, 2 invalid usage or an unsuitable bucket, 3 the cluster or the \
+    bucket is unreachable."))]
+pub(crate) struct OnArgs {
+    /// The provider's S3 endpoint, followed by /BUCKET/PREFIX (default: the present URL).
+    #[arg(value_name = "URL")]
+    url: Option<String>,
+    #[command(flatten)]
+    host: Host,
+    #[command(flatten)]
+    bucket: BucketOptions,
+    /// The interval between backups (default: 1h).
+    #[arg(long, value_name = "TIME", value_parser = parse_every)]
+    every: Option<u64>,
+    /// The number of backups that are kept (default: 48).
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(KEEP[0]..=KEEP[1]))]
+    keep: Option<u64>,
+    /// The limit for uploads, such as 20Mbit (default: half of the measured speed).
+    #[arg(long, value_name = "RATE", value_parser = parse_rate)]
+    rate: Option<u64>,
+    /// Create a new recovery key, and upload everything again. The old backups stay in the bucket.
+    #[arg(long)]
+    new_key: bool,
+    /// Write a new recovery key to this file, which must not exist, in place of showing it.
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
+}
+
+pub(super) fn on(args: &OnArgs) -> Result<(), NodeError> {
+    // Unlike the errors of the argument parser, this one does not repeat a URL that has a password.
+    let location = args.url.as_deref().map(str::parse).transpose().map_err(NodeError::Usage)?;
+    let config = own_config(&args.host)?;
+    let (node, record) = connect(&config)?;
+    let (setting, location) = prepare(args, location, &config, record.setting.as_ref())
+        .map_err(|error| error.followed_by("nothing was changed"))?;
+    let OffsiteSetting { every_s, keep, bytes_per_s, .. } = setting;
+    block_on(async {
+        set(&node, &SetOffsite { revision: record.revision, setting: Some(setting) }).await?;
+        print(&format!(
+            "Off-site backups go to {location}. The leader uploads one every {}, at up to {}, and keeps {keep}.\n",
+            format_duration(every_s),
+            format_rate(bytes_per_s)
+        ))?;
+        note("Waiting for a backup. It goes on if you interrupt this command.");
+        let number = follow(&node, record.revision + 1).await?;
+        let restore = args.host.site().command(
+            &format!("setup HOST --from {}", advice::Site::quote(Path::new(location.as_str()))),
+            &On::New,
+        );
+        print(&format!(
+            "Backup {number} is in the bucket, and was read back. With the URL, the bucket's credentials and the \
+             recovery key, this restores the team on a new host:\n  {restore}\n"
+        ))
+    })
+}
+
+pub(super) fn off(host: &Host) -> Result<(), NodeError> {
+    let config = own_config(host)?;
+    let (node, record) = connect(&config)?;
+    block_on(set(&node, &SetOffsite { revision: record.revision, setting: None }))?;
+    print(if record.setting.is_some() {
+        "Off-site backups are off. Those in the bucket stay until you delete them, and their recovery key still restores \
+         them.\n"
+    } else {
+        "Off-site backups are off.\n"
+    })
+}
+
+fn own_config(host: &Host) -> Result<Config, NodeError> {
+    host.node()?.ok_or_else(|| {
+        NodeError::Usage(format!(
+            "{} has no node: run this command on a host of the cluster",
+            host.etc().display()
+        ))
+    })
+}
+
+fn connect(config: &Config) -> Result<(LocalNode<'_>, OffsiteRecord), NodeError> {
+    let node = LocalNode::new(config)?;
+    let record = block_on(async {
+        if node.status().await?.level < LEVEL_18 {
+            return Err(NodeError::Usage(format!(
+                "off-site backups need feature level {LEVEL_18}: upgrade all nodes, and release a held level"
+            )));
+        }
+        node.get(ROUTE).await
+    })?;
+    Ok((node, record))
+}
+
+async fn set(node: &LocalNode<'_>, change: &SetOffsite) -> Result<(), NodeError> {
+    node.call("PUT", ROUTE, &serde_json::json!(change).to_string()).await.map(drop)
+}
+
+/// Tests the bucket, and gives the operator any new key.
+fn prepare(
+    args: &OnArgs,
+    location: Option<Location>,
+    config: &Config,
+    present: Option<&OffsiteSetting>,
+) -> Result<(OffsiteSetting, Location), NodeError> {
+    let usage = |error: SealError| NodeError::Usage(error.to_string());
+    let seal_key = SealKey::load(&key_path(config))?.ok_or(SealError::NoKey).map_err(usage)?;
+    let old =
+        present.map(|it| SealedTarget::open(&seal_key, &it.target)).transpose().map_err(usage)?;
+    let former = old.as_ref().map(|it| it.bucket.location.clone());
+    let no_url = || {
+        NodeError::Usage(
+            "off-site backups are not on, so name https://ENDPOINT/BUCKET/PREFIX".to_owned(),
+        )
+    };
+    let location = location.or_else(|| former.clone()).ok_or_else(no_url)?;
+    let old = old.filter(|it| it.bucket.location == location);
+    let kept_key = old.as_ref().filter(|_| !args.new_key).map(|it| it.key.clone());
+    match (&kept_key, &args.key_file) {
+        (Some(_), _) => note(
+            "The recovery key stays the same, so no key is shown or written. For another, pass --new-key.",
+        ),
+        (None, None) => require_terminal("--key-file")?,
+        (None, Some(file)) if file.symlink_metadata().is_ok() => {
+            return Err(NodeError::Usage(format!(
+                "{} exists, and may be a key that you need: name a new file",
+                file.display()
+            )));
+        }
+        (None, Some(_)) => {}
+    }
+    let target = args.bucket.target(&location, old.as_ref().map(|it| &it.bucket))?;
+    let rate = args.rate.or_else(|| present.filter(|_| old.is_some()).map(|it| it.bytes_per_s));
+    let trial =
+        Bucket::new(&target, &outbound_clients::options(config, None)?)?.trial(rate.is_none())?;
+    if let Some(error) = trial.not_deleted {
+        note(&format!(
+            "Warning: old backups will stay in the bucket, with the messages that were deleted since: {error}."
+        ));
+    }
+    let key = kept_key.map_or_else(|| new_key(args.key_file.as_deref(), &location), Ok)?;
+    if let Some(former) = former.filter(|it| *it != location) {
+        note(&format!(
+            "The backups at {former} stay there. Delete them yourself once the new place has a backup."
+        ));
+    }
+    let setting = OffsiteSetting {
+        series: key.id(),
+        target: SealedTarget { bucket: target, key }.seal(&seal_key).map_err(usage)?,
+        every_s: args.every.or_else(|| present.map(|it| it.every_s)).unwrap_or(EVERY_S_DEFAULT),
+        keep: args.keep.or_else(|| present.map(|it| it.keep)).unwrap_or(KEEP_DEFAULT),
+        bytes_per_s: rate.unwrap_or(trial.bytes_per_s / 2).max(BITS_PER_S_MIN / 8),
+    };
+    Ok((setting, location))
+}
+
+fn new_key(file: Option<&Path>, location: &Location) -> Result<SeriesKey, NodeError> {
+    const WARNING: &str = "It is the only key to these backups, and the cluster does not keep it.";
+    let key = RecoveryKey::generate();
+    let series = key.series_key();
+    if let Some(file) = file {
+        let text = format!(
+            "# The recovery key for {location}, series {}\n{}\n",
+            series.series(),
+            key.expose()
+        );
+        durable_fs::create_file(file, text.as_bytes(), Access::Private)?;
+        print(&format!(
+            "The recovery key is in {}. {WARNING} Move it away from the cluster's hosts.\n",
+            file.display()
+        ))?;
+    } else {
+        // Standard output may be a log.
+        note(&format!(
+            "\nThis is your recovery key:\n\n  {}\n\n{WARNING} Save it in a password manager or on paper, with the URL and \
+             the bucket's credentials.\n",
+            key.expose()
+        ));
+        ask_key("Enter the key from where you have saved it: ", |it| it.series_key() == series)?;
+    }
+    Ok(series)
+}
+
+/// Shows the progress until a backup of this revision is committed, and returns its number.
+async fn follow(node: &LocalNode<'_>, revision: u64) -> Result<u64, NodeError> {
+    #[derive(serde::Deserialize)]
+    struct Status {
+        leader: Option<u64>,
+        findings: Vec<NodeFinding>,
+    }
+    let (began, mut shown) = (Instant::now(), String::new());
+    loop {
+        let record: OffsiteRecord = node.get(ROUTE).await?;
+        if record.revision != revision {
+            return Err(NodeError::Failed(
+                "somebody else has changed the setting meanwhile".to_owned(),
+            ));
+        }
+        if let Some(number) = record.backup {
+            return Ok(number);
+        }
+        let Status { leader, findings } = node.get("/v1/cluster").await?;
+        // The last report of a former leader lasts for a while.
+        for finding in findings.into_iter().filter(|it| it.node == leader) {
+            // Until the leader's next report, a failure may be that of the former setting.
+            if finding.code == "offsite_failed" && began.elapsed() > 2 * REPORT_INTERVAL {
+                return Err(NodeError::Failed(format!(
+                    "{}; the leader keeps trying",
+                    finding.detail
+                )));
+            }
+            if finding.code == "offsite_pending" && finding.detail != shown {
+                note(&finding.detail);
+                shown = finding.detail;
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn parse_every(text: &str) -> Result<u64, String> {
+    let seconds =
+        parse_days(text).filter(|it| it.subsec_nanos() == 0).as_ref().map(Duration::as_secs);
+    seconds
+        .filter(|it| (1..=EVERY_S_MAX).contains(it))
+        .ok_or_else(|| "expected 1s to 366d, such as 6h or 1d".to_owned())
+}
+
+/// Returns bytes per second. Only bits are accepted, because `Mb` and `MB` are easily confused.
+fn parse_rate(text: &str) -> Result<u64, String> {
+    let parse = || {
+        let text = text.to_ascii_lowercase();
+        let text = text.trim_end_matches("/s").strip_suffix("bit")?;
+        let mut units = [('k', 3), ('m', 6), ('g', 9)].into_iter();
+        let (number, zeros) =
+            units.find_map(|(unit, zeros)| Some((text.strip_suffix(unit)?.trim(), zeros)))?;
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        (fraction.len() <= zeros)
+            .then(|| format!("{whole}{fraction:0<zeros$}"))?
+            .parse::<u64>()
+            .ok()
+    };
+    let bits = parse().filter(|it| *it >= BITS_PER_S_MIN);
+    bits.map(|it| it / 8)
+        .ok_or_else(|| "expected at least 64kbit, such as 500kbit, 2.5Mbit or 1Gbit".to_owned())
+}
+
+fn format_rate(bytes_per_s: u64) -> String {
+    match bytes_per_s / 125 {
+        kilobits @ ..10_000 => format!("{kilobits} kbit/s"),
+        kilobits => format!("{} Mbit/s", kilobits / 1_000),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_is_understood_whole_or_refused() {
+        for (text, bytes_per_s) in [
+            ("20Mbit", 2_500_000),
+            ("2.5 mbit/s", 312_500),
+            ("64kbit", 8_000),
+            ("1Gbit", 125_000_000),
+        ] {
+            assert_eq!(parse_rate(text), Ok(bytes_per_s), "{text}");
+        }
+        for text in [
+            "20",
+            "20MB",
+            "20Mb",
+            "63kbit",
+            "-1Mbit",
+            "1.2.3Mbit",
+            "Mbit",
+            "2,5Mbit",
+            "99999999999999Gbit",
+        ] {
+            parse_rate(text).unwrap_err();
+        }
+    }
+}
