@@ -23,6 +23,7 @@ use tests::{
 use crate::PROGRAMS;
 
 mod moves;
+mod offsite;
 mod readmission;
 
 /// A running command, which is killed when this is dropped.

@@ -24,7 +24,7 @@
 //! - `gateway`: a client protocol other than HTTP
 //! - `import_api`: imports and claim links across a failover, a demotion, a restore and a recovery
 //! - `invalid_input`: invalid input is rejected with a clear message and loses nothing
-//! - `joining`: `setup`, `invite` and `join` build, repair and restore a cluster, also through kills
+//! - `joining`: `setup`, `invite` and `join` build, repair and restore a cluster, also through kills and from a bucket
 //! - `keys`: a leaked CA or seal key is replaced; a restore names the access that it brings back
 //! - `level_hold`: a held feature level keeps an upgrade reversible
 //! - `lost_disk`: the status names the right command when a voter returns with an empty directory

@@ -12,6 +12,7 @@
 //! - `mcp`: the official MCP clients search and post, also while the leader is killed
 //! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
 //! - `month`: with every feature switched on, somebody joins, is away for two weeks, and leaves
+//! - `offsite`: a team comes back from SeaweedFS after the loss of every host, and `age` decrypts its backup
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
@@ -37,6 +38,7 @@ mod ldap;
 mod mcp;
 mod monitoring;
 mod month;
+mod offsite;
 mod outgoing;
 mod proxies;
 mod push;

@@ -23,6 +23,8 @@ mod mutate;
 #[cfg(feature = "node-parsers")]
 mod node;
 #[cfg(feature = "node-parsers")]
+mod offsite;
+#[cfg(feature = "node-parsers")]
 mod one_time_code;
 mod parsers;
 #[cfg(feature = "node-parsers")]
@@ -126,4 +128,8 @@ pub const TARGETS: &[Target] = &[
     joining::TOKEN,
     #[cfg(feature = "node-parsers")]
     joining::MESSAGE,
+    #[cfg(feature = "node-parsers")]
+    offsite::INDEX,
+    #[cfg(feature = "node-parsers")]
+    offsite::SECRETS,
 ];

@@ -13,6 +13,7 @@ mod hooks;
 mod import;
 mod kit;
 mod large_team;
+mod offsite;
 mod resource_budget;
 mod restart;
 mod search;
@@ -89,6 +90,8 @@ enum Benchmark {
     Import(import::Args),
     /// Memory and restart time of a node with years of threads, mentions and reactions
     LargeTeam(large_team::Args),
+    /// Off-site backups: sends over a shared uplink, memory, and the size of a later round
+    Offsite(offsite::Args),
     /// Context switches, syscalls and allocations per message
     ResourceBudget,
     /// Restart time of a node with a large log
@@ -119,6 +122,7 @@ impl Benchmark {
             Self::Hooks(args) => hooks::run(build, args),
             Self::Import(args) => import::run(build, args),
             Self::LargeTeam(args) => large_team::run(build, args),
+            Self::Offsite(args) => offsite::run(build, args),
             Self::ResourceBudget => resource_budget::run(build),
             Self::Restart(args) => restart::run(build, args),
             Self::Scheduled(args) => company::scheduled::run(build, args),

@@ -12,6 +12,7 @@ pub mod nginx;
 pub mod operator_cli;
 pub mod prerequisites;
 pub mod relay;
+pub mod s3;
 pub mod small_disk;
 pub mod strace;
 pub mod uploader;

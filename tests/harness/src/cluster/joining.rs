@@ -12,6 +12,14 @@ impl Cluster {
     /// # Panics
     /// When a command fails.
     pub async fn set_up(programs: Programs, count: usize) -> Self {
+        Self::set_up_with(programs, count, &[]).await
+    }
+
+    /// As [`Self::set_up`], with further flags for `setup`.
+    ///
+    /// # Panics
+    /// When a command fails.
+    pub async fn set_up_with(programs: Programs, count: usize, flags: &[&str]) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
         let mut cluster = Self { programs, dir, nodes: Vec::new(), public: None };
         for (id, port) in (1..).zip(free_ports(count)) {
@@ -20,12 +28,14 @@ impl Cluster {
             cluster.nodes.push(NodeProcess { client, ..NodeProcess::default() });
             fs::create_dir_all(&dir).expect("a directory for the node");
             if id == 1 {
-                let setup = ["setup", &peer, "--name", "team", "--dir"];
+                let setup = [&["setup", &peer, "--name", "team"], flags, &["--dir"]].concat();
                 cluster.spawn_command(id, &setup, &dir, Stdio::null());
                 eventually("`setup` has created the node", async || dir.join("node.toml").exists())
                     .await;
-                fs::copy(dir.join("owner-token"), cluster.dir().join("owner-token"))
-                    .expect("an owner token");
+                if !flags.contains(&"--from") {
+                    fs::copy(dir.join("owner-token"), cluster.dir().join("owner-token"))
+                        .expect("an owner token");
+                }
             } else {
                 cluster.invite_and_join(id, &peer).await;
             }

@@ -1,0 +1,95 @@
+//! Fuzz targets for the index of an off-site backup, and for the files with its secrets.
+
+use std::sync::LazyLock;
+
+use offsite::{
+    Credentials, Id, Index, IndexName, Kind, Location, Object, RecoveryKey, Retained, SeriesKey,
+    StoredPiece,
+};
+
+use super::Target;
+
+const KEY: &str = "AGE-SECRET-KEY-1WP9CGRPUASW9E3KLEGG7M8T9S2MRU8E92QTFZS98AE8Z9F9830KQZLF46Y";
+const NAME: IndexName = IndexName { number: 7, id: Id([1; 16]) };
+static SERIES: LazyLock<SeriesKey> =
+    LazyLock::new(|| RecoveryKey::parse(KEY.as_bytes()).expect("a key").series_key());
+
+pub(super) const INDEX: Target = Target {
+    name: "offsite_index",
+    run: index,
+    seeds: || {
+        let object = Object { id: NAME.id, bytes: 300, sha256: "ab".repeat(32) };
+        let index = Index {
+            version: 1,
+            series: SERIES.series(),
+            name: NAME,
+            previous: Some(NAME),
+            retained: vec![Retained { name: NAME, kind: Kind::Partial }],
+            floor: 1,
+            conflict: false,
+            kind: Kind::Complete,
+            time: 1_800_000_000,
+            entry: 300,
+            pieces: vec![StoredPiece {
+                record: "cd".repeat(72),
+                placeholders: false,
+                object: object.clone(),
+            }],
+            point: vec![object.clone()],
+            config: Some(object),
+        };
+        vec![serde_json::to_vec(&index).expect("JSON")]
+    },
+    allocation_max: |len| 16 * len + 4_096,
+    rounds: 1_000,
+};
+
+pub(super) const SECRETS: Target = Target {
+    name: "offsite_secrets",
+    run: secrets,
+    seeds: || {
+        [
+            "[default]\r\naws_access_key_id = AKIA1\r\naws_secret_access_key = se/c\r\nret\r\n",
+            "export AWS_ACCESS_KEY_ID='a'\nexport AWS_SECRET_ACCESS_KEY=\"b\"\nAWS_REGION=eu-1\n",
+            "https://s3.example.org/bucket/our%20chat/",
+            KEY,
+        ]
+        .map(Vec::from)
+        .into()
+    },
+    // An empty line takes a `String`, in a vector that doubles.
+    allocation_max: |len| 64 * len + 4_096,
+    rounds: 2_000,
+};
+
+/// The input is tried as a file from the provider, and as the text that a compromised node has signed.
+fn index(bytes: &[u8]) -> bool {
+    assert!(matches!(Index::decode(bytes, NAME, &SERIES), Ok(None)), "nobody guesses an HMAC");
+    let Ok(Some(index)) = Index::decode(&Index::sign(bytes, &SERIES), NAME, &SERIES) else {
+        return false;
+    };
+    assert!(index.objects().all(|it| it.bytes <= index.bytes()));
+    let again = Index::sign(&serde_json::to_vec(&index).expect("JSON"), &SERIES);
+    assert!(matches!(Index::decode(&again, NAME, &SERIES), Ok(Some(it)) if it == index));
+    true
+}
+
+fn secrets(bytes: &[u8]) -> bool {
+    let location = String::from_utf8_lossy(bytes).parse::<Location>();
+    if let Ok(location) = &location {
+        assert_eq!(
+            location.as_str().parse().as_ref(),
+            Ok(location),
+            "a stored URL names the same prefix"
+        );
+    }
+    let credentials = Credentials::parse(bytes);
+    if let Ok(text) = str::from_utf8(bytes).map(|it| it.replace("\r\n", "\n").replace('\n', "\r\n"))
+    {
+        assert!(
+            Credentials::parse(text.as_bytes()).ok() == credentials.clone().ok(),
+            "line endings do not matter"
+        );
+    }
+    location.is_ok() || credentials.is_ok() || RecoveryKey::parse(bytes).is_ok()
+}
