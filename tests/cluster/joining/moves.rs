@@ -73,10 +73,9 @@ async fn a_member_that_has_just_died_blocks_no_join_and_a_good_one_gives_no_advi
     drop(a);
     invite.expect(0, "Node 4 votes").await;
     let log = d.node.as_ref().unwrap().read("err");
-    assert!(
-        ["disk", "cluster add", "admitted", "invite"]
-            .iter()
-            .all(|word| !log.contains(&format!(" {word}"))),
-        "{log}"
-    );
+    // The warning about a disk that does not sync is right wherever the test's directory is in memory.
+    for line in log.lines().filter(|line| !line.contains("threads::fsync_check")) {
+        let alarming = [" disk", " cluster add", " admitted", " invite"];
+        assert!(!alarming.iter().any(|word| line.contains(word)), "{line}\n\n{log}");
+    }
 }
