@@ -30,7 +30,7 @@ use benches::{
     report_line, report_target,
 };
 use replicated_log::{
-    Change, Consistency, NodeId, Options, Pace, ReplicatedLog, Stopped, create_cluster, create_node,
+    Change, Consistency, NodeId, Pace, ReplicatedLog, Stopped, create_cluster, create_node,
 };
 use tokio::{
     task::JoinSet,
@@ -82,7 +82,7 @@ fn start_writes(
 /// Runs one command of the benchmark in a node. Its result is its time in seconds, a rate, or the peak memory.
 async fn execute(log: &mut ReplicatedLog<Store>, directory: &str, line: &str) -> Result<f64> {
     let started = Instant::now();
-    let open = || ReplicatedLog::open(Options::new(directory), Store::new());
+    let open = || ReplicatedLog::open(store::options(directory), Store::new());
     match *Vec::from_iter(line.split(' ')) {
         ["write", first, end, rows] => {
             let next = Arc::new(AtomicU64::new(first.parse()?));
@@ -128,7 +128,7 @@ async fn execute(log: &mut ReplicatedLog<Store>, directory: &str, line: &str) ->
 
 #[tokio::main(flavor = "current_thread")]
 async fn serve(directory: &str) -> Result<()> {
-    let mut log = ReplicatedLog::open(Options::new(directory), Store::new()).await?;
+    let mut log = ReplicatedLog::open(store::options(directory), Store::new()).await?;
     for line in stdin().lines() {
         report_line(&timeout(PATIENCE, execute(&mut log, directory, &line?)).await??.to_string());
     }

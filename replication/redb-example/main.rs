@@ -11,9 +11,7 @@ mod store;
 
 use std::{env, error::Error, fs::File, io::stdin, thread, time::Duration};
 
-use replicated_log::{
-    Consistency, Options, Pace, ReplicatedLog, Stopped, create_cluster, restore_cluster,
-};
+use replicated_log::{Consistency, Pace, ReplicatedLog, Stopped, create_cluster, restore_cluster};
 use tokio::sync::mpsc;
 
 use crate::store::Store;
@@ -39,7 +37,7 @@ async fn respond(log: &ReplicatedLog<Store>, line: &str) -> Result<String, Box<d
 async fn serve(directory: &str) -> Result<(), Box<dyn Error>> {
     let (sender, mut lines) = mpsc::channel(1);
     thread::spawn(move || stdin().lines().try_for_each(|line| sender.blocking_send(line)));
-    let mut options = Options::new(directory);
+    let mut options = store::options(directory);
     // These are far below the defaults, so that a short demonstration compacts its log.
     (options.checkpoint_bytes, options.segment_bytes) = (32 << 10, 1 << 20);
     loop {

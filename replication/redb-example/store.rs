@@ -13,9 +13,12 @@ use redb::{
     Database, Durability, ReadOnlyTable, ReadableDatabase as _, ReadableTable as _, TableDefinition,
 };
 use replicated_log::{
-    Applied, CheckpointError, Chunks, LogError, Marker, Sessions, Sink, StateMachine, Unsupported,
+    Applied, CheckpointError, Chunks, LEVEL_MIN, LogError, Marker, Options, Sessions, Sink,
+    StateMachine, Unsupported,
 };
 
+/// Earlier versions of this program did not share entries, and their clusters can be upgraded one node at a time.
+const SHARING_LEVEL: u16 = LEVEL_MIN + 1;
 pub(crate) const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
 /// The applied index and the sessions.
 const META: TableDefinition<'_, (), (u64, &[u8])> = TableDefinition::new("meta");
@@ -178,9 +181,19 @@ impl StateMachine for Store {
         Ok(store)
     }
 
+    fn shares_entries(level: u16) -> bool {
+        level >= SHARING_LEVEL
+    }
+
     fn is_canonical(&self, _level: u16) -> bool {
         true
     }
+}
+
+pub(crate) fn options(directory: impl AsRef<Path>) -> Options {
+    let mut options = Options::new(directory.as_ref());
+    options.level = SHARING_LEVEL;
+    options
 }
 
 pub(crate) fn open(directory: &Path) -> Result<Arc<Database>, redb::DatabaseError> {

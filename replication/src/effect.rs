@@ -89,7 +89,7 @@ pub enum ProposeError {
     /// Too few of the remaining voters have responded recently to commit anything.
     #[error("too few voters respond")]
     NoQuorum,
-    /// An older build would not support the change, or a value is out of range.
+    /// An older build would not support the change, a value is out of range, or a command begins like a shared entry.
     #[error("a value is invalid, or a member's version does not support the change")]
     Unsupported,
 }

@@ -10,9 +10,9 @@
 use std::{collections::BTreeMap, env, error::Error, io::stdout, path::Path, time::Duration};
 
 use replicated_log::{
-    Applied, Change, ChangeError, CheckpointError, Chunks, Consistency, LogError, Options, Pace,
-    ProposeFailure, ReplicatedLog, Sessions, Sink, StateMachine, Stopped, Unsupported,
-    backup_directory, create_cluster, create_node, member, restore_cluster,
+    Applied, Change, ChangeError, CheckpointError, Chunks, Consistency, LEVEL_MIN, LogError,
+    Options, Pace, ProposeFailure, ReplicatedLog, Sessions, Sink, StateMachine, Stopped,
+    Unsupported, backup_directory, create_cluster, create_node, member, restore_cluster,
 };
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -24,6 +24,8 @@ use tokio::{
 const USAGE: &str = "usage: key_value [serve NODE_DIR CLIENT_ADDRESS | create DIR ID PEER_ADDRESS | \
                      backup STOPPED_NODE_DIR | restore BACKUP DIR PEER_ADDRESS...]";
 const LINE_BYTES_MAX: u64 = 4_096;
+/// Earlier versions of this program did not share entries, and their clusters can be upgraded one node at a time.
+const SHARING_LEVEL: u16 = LEVEL_MIN + 1;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state. A large one would use a persistent map, whose clones share their memory.
@@ -64,6 +66,10 @@ impl StateMachine for Store {
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
         postcard::from_bytes(&chunks.concat()?).map_err(CheckpointError::malformed)
+    }
+
+    fn shares_entries(level: u16) -> bool {
+        level >= SHARING_LEVEL
     }
 
     fn is_canonical(&self, _level: u16) -> bool {
@@ -119,6 +125,7 @@ async fn serve_client(log: ReplicatedLog<Store>, stream: TcpStream) -> std::io::
 async fn serve(directory: &str, address: &str) -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind(address).await?;
     let mut options = Options::new(directory);
+    options.level = SHARING_LEVEL;
     // These are far below the defaults, so that a short demonstration compacts its log.
     (options.checkpoint_bytes, options.segment_bytes) = (32 << 10, 1 << 20);
     loop {

@@ -2,7 +2,8 @@
 //!
 //! A small batch is applied by the caller of [`Applier::commit`], unless another thread is already applying. Waking a
 //! thread would cost more and add latency for a single client. Everything else is left to [`Applier::step`]. That caller
-//! also sends the heartbeats, so it stops after a slow entry, and never clones the state for a checkpoint.
+//! also sends the heartbeats, so it stops after a slow entry, applies no shared one, and never clones the state for a
+//! checkpoint.
 //!
 //! Invariants:
 //! - only the holder of the apply lock writes the state; all others read it under a short read lock;
@@ -15,13 +16,14 @@
 mod database;
 mod entry;
 mod observer;
+mod outcomes;
 #[cfg(feature = "tokio")]
 mod readers;
 #[cfg(feature = "tokio")]
 mod thread;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::VecDeque,
     fmt,
     ops::Deref,
     sync::{
@@ -35,10 +37,15 @@ use replication::{CheckpointHeader, ProposeError};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
-pub(crate) use self::{database::DATABASE_BATCH_ENTRIES, entry::default_weight};
+use self::outcomes::Outcomes;
+pub(crate) use self::{
+    database::DATABASE_BATCH_ENTRIES,
+    entry::{apply_commands, default_weight},
+};
 pub use self::{
     entry::{AppliedEntry, apply_entry},
     observer::{Batch, Observer},
+    outcomes::{Proposers, Responder, Responders},
 };
 use crate::{
     StateMachine,
@@ -48,31 +55,24 @@ use crate::{
     history::History,
     peers::HASH_SAMPLES_MAX,
     setup::Tuning,
+    shared_entry::Sharing,
     start::{Start, level_of},
 };
 
 /// Number of applied entries whose hash is kept, for divergence checks.
 const RECENT_HASHES_MAX: usize = 16_384;
-/// Number of outcomes that are kept for forwarded proposals, whose index can be learned after they are applied.
-const UNCLAIMED_OUTCOMES_MAX: usize = 16_384;
 /// The time after which applying releases the write lock, and responds to the proposers so far.
 const APPLY_TIME_MAX: Micros = Micros::from_millis(2);
-/// The apply thread reads the clock once for this many entries.
-const ENTRIES_PER_TIME_CHECK: usize = 16;
+/// The apply thread reads the clock once for this many commands.
+const COMMANDS_PER_TIME_CHECK: usize = 16;
 /// After a slow batch, nothing is applied inline for this multiple of its duration.
 const INLINE_PAUSE_FACTOR: u64 = 20;
 /// The longest time for which the apply thread waits for asynchronous readers to take their turn.
 const READERS_TURN_MAX: Duration = Duration::from_millis(5);
 /// Maximum bytes read from the log per batch.
 const READ_BYTES_MAX: usize = 1 << 20;
-/// Entries applied under one write lock, so that readers never wait long.
-const APPLY_ENTRIES_MAX: usize = 256;
-
-/// The response channel of a proposal. Dropping it means that the outcome is unknown.
-pub type Responder<O> = oneshot::Sender<Result<Submitted<O>, ProposeFailure>>;
-
-/// The index of an entry, and the responders of the proposals from there on.
-pub type Responders<O> = (u64, VecDeque<Responder<O>>);
+/// Commands applied under one write lock, so that readers never wait long.
+const APPLY_COMMANDS_MAX: usize = 256;
 
 /// The reason why a proposal has no outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -119,6 +119,7 @@ impl<S> Deref for StateGuard<'_, S> {
 struct Current<S> {
     index: u64,
     level: u16,
+    sharing: Sharing,
     /// `None` once the database of a state on disk is closed.
     state: Option<S>,
 }
@@ -152,6 +153,8 @@ pub(crate) struct CheckpointUrgency {
     pub(crate) last: u64,
     /// The weight of the entries since that checkpoint.
     pub(crate) log_bytes: u64,
+    /// The number by which their commands exceed them.
+    pub(crate) further_commands: u64,
     /// The state machine's deadline for the next checkpoint.
     pub(crate) due_us: Option<u64>,
 }
@@ -162,45 +165,19 @@ struct Progress<O> {
     is_stopped: bool,
     /// The hashes after the newest applied entries; the last of them is `applied`.
     recent_hashes: VecDeque<u64>,
-    /// A local proposal without a known index may be any entry after this one.
-    claimable_after: u64,
-    /// The outcomes of such entries.
-    unclaimed: BTreeMap<u64, O>,
+    outcomes: Outcomes<O>,
+    /// That of the state at `applied`.
+    sharing: Sharing,
+    /// The number by which the commands that this process has applied exceed their entries.
+    further_commands: u64,
     /// The end of the pause in inline applying.
     inline_from: Micros,
     waiting_readers: usize,
-    /// Ascending, and all after `applied`.
-    responders: VecDeque<Responders<O>>,
     /// The hash of the state at `applied`.
     hash: u64,
     /// The most recent indexes at which nodes compare state, ascending, with their hashes.
     hash_samples: VecDeque<(u64, u64)>,
     urgency: CheckpointUrgency,
-}
-
-impl<O> Progress<O> {
-    fn add_responders(&mut self, (mut index, mut responders): Responders<O>) {
-        while let Some(responder) = responders.pop_front_if(|_| index <= self.applied) {
-            if let Some(outcome) = self.unclaimed.remove(&index) {
-                deliver(responder, Ok(Submitted { index, outcome }));
-            }
-            index += 1;
-        }
-        if !self.is_stopped && !responders.is_empty() {
-            let at = self.responders.partition_point(|(first, _)| *first < index);
-            self.responders.insert(at, (index, responders));
-        }
-    }
-
-    /// Call this for each index in turn. If a leader has given one index to two proposals, one is dropped.
-    fn take_responder(&mut self, index: u64) -> Option<Responder<O>> {
-        let mut responder = None;
-        for (next, batch) in self.responders.iter_mut().take_while(|(next, _)| *next <= index) {
-            (*next, responder) = (index + 1, batch.pop_front().or(responder));
-        }
-        while self.responders.pop_front_if(|(_, batch)| batch.is_empty()).is_some() {}
-        responder
-    }
 }
 
 impl<S: StateMachine> Applier<S> {
@@ -213,27 +190,33 @@ impl<S: StateMachine> Applier<S> {
         observer: Arc<dyn Observer<S>>,
         tuning: &Tuning,
     ) -> Self {
-        let (level, index, times) = (start.level(), start.at.index.0, start.state.times());
+        let (sharing, index, times) = (start.sharing(), start.at.index.0, start.state.times());
         let progress = Progress {
             commit: index,
             applied: index,
             is_stopped: false,
             recent_hashes: VecDeque::new(),
-            claimable_after: u64::MAX,
-            unclaimed: BTreeMap::new(),
+            outcomes: Outcomes::new(),
+            sharing,
+            further_commands: 0,
             inline_from: Micros(0),
             waiting_readers: 0,
-            responders: VecDeque::new(),
             hash: start.state.hash().unwrap_or(0),
             hash_samples: VecDeque::new(),
             urgency: CheckpointUrgency {
                 last: index,
                 log_bytes: 0,
+                further_commands: 0,
                 due_us: times.checkpoint_due_us,
             },
         };
         Self {
-            state: RwLock::new(Current { index, level, state: Some(start.state) }),
+            state: RwLock::new(Current {
+                index,
+                level: start.level(),
+                sharing,
+                state: Some(start.state),
+            }),
             progress: Mutex::new(progress),
             head: Mutex::new(start.head),
             committed: Condvar::new(),
@@ -270,12 +253,12 @@ impl<S: StateMachine> Applier<S> {
         claimable_after: Option<u64>,
     ) -> Result<(), StateError> {
         let mut progress = self.progress();
-        for batch in responders {
-            progress.add_responders(batch);
+        let applied = progress.applied;
+        responders.into_iter().for_each(|batch| progress.outcomes.add(batch, applied));
+        progress.outcomes.set_claimable_after(claimable_after.unwrap_or(u64::MAX));
+        if progress.is_stopped {
+            progress.outcomes.drop_proposers();
         }
-        let claimable_after = claimable_after.unwrap_or(u64::MAX);
-        progress.claimable_after = claimable_after;
-        progress.unclaimed = progress.unclaimed.split_off(&claimable_after.saturating_add(1));
         if index <= progress.commit {
             return Ok(());
         }
@@ -315,7 +298,7 @@ impl<S: StateMachine> Applier<S> {
                 break;
             }
             let current = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            rest = &rest[self.apply(current, rest, &mut head, ENTRIES_PER_TIME_CHECK)?..];
+            rest = &rest[self.apply(current, rest, &mut head, COMMANDS_PER_TIME_CHECK)?..];
         }
         Ok(true)
     }
@@ -324,7 +307,7 @@ impl<S: StateMachine> Applier<S> {
     pub fn stop(&self) {
         let mut progress = self.progress();
         progress.is_stopped = true;
-        progress.responders.clear();
+        progress.outcomes.drop_proposers();
         self.committed.notify_one();
     }
 
@@ -361,6 +344,16 @@ impl<S: StateMachine> Applier<S> {
         self.progress().hash_samples.back().copied().unwrap_or_default()
     }
 
+    /// The part of the log whose entries may be shared, as far as it is applied.
+    pub(crate) fn sharing(&self) -> Sharing {
+        self.progress().sharing
+    }
+
+    /// The number by which the commands that this process has applied exceed their entries.
+    pub(crate) fn further_commands(&self) -> u64 {
+        self.progress().further_commands
+    }
+
     pub(crate) fn urgency(&self) -> CheckpointUrgency {
         self.progress().urgency
     }
@@ -394,7 +387,11 @@ impl<S: StateMachine> Applier<S> {
 
     fn apply_inline(&self, head: &mut CheckpointHeader) -> Result<(), StateError> {
         let entries = self.read_committed()?.unwrap_or_default();
-        let count = entries.iter().take_while(|entry| entry.kind != EntryKind::Checkpoint).count();
+        // A shared entry cannot stop after a slow command. Sharing may begin within these entries.
+        let is_quick = |entry: &&Entry| {
+            entry.kind != EntryKind::Checkpoint && Sharing::ALL.unpack(entry).is_none()
+        };
+        let count = entries.iter().take_while(is_quick).count();
         // The caller is the consensus thread, which must not wait for a reader.
         if count > 0
             && let Ok(current) = self.state.try_write()
@@ -410,51 +407,74 @@ impl<S: StateMachine> Applier<S> {
         mut current: RwLockWriteGuard<'_, Current<S>>,
         entries: &[Entry],
         head: &mut CheckpointHeader,
-        entries_per_time_check: usize,
+        commands_per_time_check: usize,
     ) -> Result<usize, StateError> {
         let (started, mut urgency) = (self.clock.monotonic(), self.urgency());
-        let (entries_max, time_max) =
-            if S::IS_ON_DISK { database::BATCH_MAX } else { (APPLY_ENTRIES_MAX, APPLY_TIME_MAX) };
-        let is_late = |count: usize| {
-            count.is_multiple_of(entries_per_time_check)
-                && self.clock.monotonic().since(started) > time_max
+        let (commands_max, time_max) =
+            if S::IS_ON_DISK { database::BATCH_MAX } else { (APPLY_COMMANDS_MAX, APPLY_TIME_MAX) };
+        let mut checked = 0;
+        let is_over = |done: usize, next: usize| {
+            done + next > commands_max
+                || done >= checked + commands_per_time_check && {
+                    checked = done;
+                    self.clock.monotonic().since(started) > time_max
+                }
         };
-        let entries = &entries[..entries.len().min(entries_max)];
-        let mut results = self
-            .apply_until(&mut current, entries, head, &mut urgency, is_late)
+        let (count, mut results) = self
+            .apply_until(&mut current, entries, head, &mut urgency, is_over)
             .inspect_err(|error| self.on_failure(&mut current, error))?;
-        let took = self.clock.monotonic().since(started);
+        let (took, sharing) = (self.clock.monotonic().since(started), current.sharing);
         drop(current);
         if took > APPLY_TIME_MAX {
             self.progress().inline_from = started.plus(took.times(INLINE_PAUSE_FACTOR));
         }
-        let (entries, took) = (&entries[..results.len()], Duration::from_micros(took.0));
-        self.observer.applied(Batch { state: &self.state(), entries, results: &mut results, took });
-        self.publish(results, urgency);
-        Ok(entries.len())
+        let (entries, took) = (&entries[..count], Duration::from_micros(took.0));
+        if self.observer.reads_batches() {
+            let single = (results.len() > count).then(|| sharing.split(entries));
+            let entries = single.as_deref().unwrap_or(entries);
+            self.observer.applied(Batch {
+                state: &self.state(),
+                entries,
+                results: &mut results,
+                took,
+            });
+        }
+        self.publish(entries, results, sharing, urgency);
+        Ok(count)
     }
 
+    /// Returns the number of entries, and the result of each command. `is_over` receives the number of commands so far,
+    /// and that of the next entry.
     fn apply_until(
         &self,
-        Current { index, level, state }: &mut Current<S>,
+        Current { index, level, sharing, state }: &mut Current<S>,
         entries: &[Entry],
         head: &mut CheckpointHeader,
         urgency: &mut CheckpointUrgency,
-        is_late: impl Fn(usize) -> bool,
-    ) -> Result<Vec<AppliedEntry<S>>, StateError> {
+        mut is_over: impl FnMut(usize, usize) -> bool,
+    ) -> Result<(usize, Vec<AppliedEntry<S>>), StateError> {
         let state = state.as_mut().expect("nothing is applied after a failure");
-        let mut results = Vec::with_capacity(entries.len());
+        let (mut count, mut results) =
+            (0, Vec::with_capacity(entries.len().min(APPLY_COMMANDS_MAX)));
         for entry in entries {
-            let result = apply_entry(state, entry, self.restored_level)?;
-            *index = entry.index;
-            urgency.log_bytes += result.weight as u64;
-            results.push(result);
+            let commands = sharing.count(entry);
+            if count > 0 && is_over(results.len(), commands) {
+                break;
+            }
+            results.reserve(commands);
+            apply_commands(state, entry, self.restored_level, *sharing, |result| {
+                urgency.log_bytes += result.weight as u64;
+                results.push(result);
+            })?;
+            (*index, count) = (entry.index, count + 1);
+            urgency.further_commands += commands as u64 - 1;
             match entry.kind {
                 EntryKind::Command => {}
                 EntryKind::NoOp => head.record(entry),
                 EntryKind::Config => {
                     head.record(entry);
                     *level = level_of(entry).max(*level);
+                    sharing.record::<S>(entry);
                 }
                 EntryKind::Checkpoint => {
                     *urgency =
@@ -469,13 +489,10 @@ impl<S: StateMachine> Applier<S> {
                     });
                 }
             }
-            if is_late(results.len()) {
-                break;
-            }
         }
         self.flush(state, *index)?;
         urgency.due_us = state.times().checkpoint_due_us;
-        Ok(results)
+        Ok((count, results))
     }
 
     /// The write lock is still held, so no reader sees the half-changed state.
@@ -487,25 +504,24 @@ impl<S: StateMachine> Applier<S> {
         current.state.take_if(|_| S::IS_ON_DISK);
     }
 
-    fn publish(&self, results: Vec<AppliedEntry<S>>, urgency: CheckpointUrgency) {
+    fn publish(
+        &self,
+        entries: &[Entry],
+        results: Vec<AppliedEntry<S>>,
+        sharing: Sharing,
+        urgency: CheckpointUrgency,
+    ) {
         let mut responses = Vec::with_capacity(results.len());
         let mut progress = self.progress();
-        progress.urgency = urgency;
-        for AppliedEntry { outcome, hash, .. } in results {
-            let index = progress.applied + 1;
+        (progress.urgency, progress.sharing) = (urgency, sharing);
+        progress.further_commands += (results.len() - entries.len()) as u64;
+        let mut results = results.into_iter();
+        for entry in entries {
+            let (index, commands) = (entry.index, sharing.count(entry));
+            let hash = results.as_slice()[commands - 1].hash;
             (progress.applied, progress.hash) = (index, hash.unwrap_or(0));
-            match (progress.take_responder(index), outcome) {
-                (Some(responder), Some(outcome)) => {
-                    responses.push((responder, Submitted { index, outcome }));
-                }
-                (None, Some(outcome)) if index > progress.claimable_after => {
-                    if progress.unclaimed.len() == UNCLAIMED_OUTCOMES_MAX {
-                        progress.unclaimed.pop_first();
-                    }
-                    progress.unclaimed.insert(index, outcome);
-                }
-                _ => {}
-            }
+            let outcomes = results.by_ref().take(commands).filter_map(|it| it.outcome);
+            progress.outcomes.pair(index, outcomes, &mut responses);
             if progress.recent_hashes.len() == RECENT_HASHES_MAX {
                 progress.recent_hashes.pop_front();
             }

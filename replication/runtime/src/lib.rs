@@ -42,6 +42,8 @@ pub mod peers;
 #[doc(hidden)]
 pub mod setup;
 #[doc(hidden)]
+pub mod shared_entry;
+#[doc(hidden)]
 pub mod start;
 
 // The operating system.

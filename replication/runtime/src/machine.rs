@@ -95,6 +95,16 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         false
     }
 
+    /// Whether concurrent commands may share a log entry, and so an index and a time, at this feature level. That is
+    /// much faster under load. Such a state has no [`live`](Self::live) commands.
+    ///
+    /// If the program already has a cluster, raise `Options::level`, and return true only from that level on. The crate's
+    /// section [Shared entries](crate#shared-entries) has the rules.
+    #[must_use]
+    fn shares_entries(_level: u16) -> bool {
+        false
+    }
+
     /// Receives an entry that is not a command.
     fn pass(&mut self, _index: u64, _marker: Marker) {}
 
@@ -143,7 +153,7 @@ pub struct Applied<S: StateMachine> {
     pub outcome: S::Outcome,
     /// The event for the observer.
     pub event: Option<S::Event>,
-    /// The bytes that the entry counts toward the next checkpoint. The default is its size.
+    /// The bytes that the command counts toward the next checkpoint. The default is its size.
     pub weight: Option<usize>,
 }
 

@@ -26,6 +26,7 @@ mod host;
 mod housekeeping;
 mod level_hold;
 mod links;
+mod packing;
 mod peer_events;
 mod proposals;
 mod request;
@@ -59,7 +60,7 @@ pub use self::{
 };
 use crate::{
     StateMachine,
-    applier::{Responder, Responders},
+    applier::{Proposers, Responder, Responders},
     boot::Shared,
     datadir::free_space::FreeSpace,
     error::CoreError,
@@ -104,7 +105,9 @@ pub struct Node<H: Host> {
     durable: Ticket,
     /// Messages that wait for durability, by ticket.
     awaiting_fsync: BTreeMap<Ticket, Vec<(VoterId, Lane, Message)>>,
-    proposals: proposals::Proposals<Responder<OutcomeOf<H>>>,
+    proposals: proposals::Proposals<Proposers<OutcomeOf<H>>>,
+    /// The number of their commands.
+    pending_commands: usize,
     changes: BTreeMap<ProposalId, oneshot::Sender<Outcome>>,
     /// Proposals committed in this iteration. The applier responds to them.
     committed: Vec<Responders<OutcomeOf<H>>>,
@@ -168,6 +171,7 @@ impl<H: Host> Node<H> {
             durable: Ticket(0),
             awaiting_fsync: BTreeMap::new(),
             proposals: proposals::Proposals::new(),
+            pending_commands: 0,
             changes: BTreeMap::new(),
             committed: Vec::new(),
             notified_commit: view.commit,
@@ -305,7 +309,11 @@ impl<H: Host> Node<H> {
     /// Receives a new measurement of the free disk space.
     pub fn on_space(&mut self, space: FreeSpace) {
         self.space = space;
-        let filter: ReserveFilter = H::Machine::may_use_reserve;
+        let filter: ReserveFilter = if self.opts_in() {
+            packing::may_use_reserve::<H::Machine>
+        } else {
+            H::Machine::may_use_reserve
+        };
         self.replica.set_reserve_filter(space.has_reserve_left().then_some(filter));
         let before = std::mem::replace(&mut self.view.disk_space, space.level());
         if before != space.level() {

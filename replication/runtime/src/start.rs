@@ -9,12 +9,14 @@ use wal::{Archive, CheckpointId, Entry};
 
 use crate::{
     CheckpointError, Chunks, Sink, StateMachine,
+    applier::apply_commands,
     check::{
         CheckError, Digest, Encoding, ReadCheckpoint, catch_panic, compare_encoding, difference,
     },
     database::{Directory, Scratch},
     error::StateError,
     file_error::chain,
+    shared_entry::Sharing,
 };
 
 /// A starting point for applying: a state and the log metadata up to it.
@@ -132,6 +134,22 @@ impl<S: StateMachine> Start<S> {
 
     pub(crate) fn level(&self) -> u16 {
         self.head.configs.last().map_or(0, level_of).max(self.restored_level)
+    }
+
+    pub(crate) fn sharing(&self) -> Sharing {
+        Sharing::of::<S>(self.restored_level, &self.head.configs)
+    }
+
+    /// Applies the next entries without an observer, and without a flush.
+    pub(crate) fn apply(&mut self, entries: &[Entry]) -> Result<(), StateError> {
+        let mut sharing = self.sharing();
+        for entry in entries {
+            apply_commands(&mut self.state, entry, self.restored_level, sharing, drop)?;
+            sharing.record::<S>(entry);
+            self.head.record(entry);
+            self.at = EntryId { term: Term(entry.term), index: Index(entry.index) };
+        }
+        Ok(())
     }
 
     /// The checkpoint that this state was loaded from, or `None` for the initial state.

@@ -26,7 +26,7 @@ pub struct Mistake {
 
 /// Everything that one step shows of a state machine.
 struct Observed<O> {
-    outcome: Option<O>,
+    outcome: Vec<O>,
     hash: Option<u64>,
     live: IndexSet,
     times: Times,
@@ -43,6 +43,9 @@ struct Observed<O> {
 /// The first command has index 2, and the time [`time_us(0)`](time_us). Assert on the final state, to be sure that
 /// the commands were not all refused. Further runs have other indexes, times that fall or stay equal, and a
 /// [`Marker::NoOp`] or [`Marker::Checkpoint`] after each command.
+///
+/// If the state [shares entries](StateMachine::shares_entries) at the level, one run gives every three commands the same
+/// index and time, and the state must have no live commands.
 ///
 /// A [state on disk](StateMachine::IS_ON_DISK) also runs the commands as one batch, and is reopened in the middle of
 /// each. Its clones must not change. Its copies are in the temporary directory.
@@ -81,21 +84,28 @@ where
     let falling = |position| START_US.saturating_sub(position * 1_000_000);
     let mut state = None;
     for run in [
-        Run { level, time_us, marker: None, name: "" },
+        Run { level, time_us, marker: None, shared: 1, name: "" },
         Run {
             level,
             time_us: falling,
             marker: Some(Marker::NoOp),
+            shared: 1,
             name: " with falling times and `NoOp`",
         },
         Run {
             level,
             time_us: |_| START_US,
             marker: Some(Marker::Checkpoint),
+            shared: 1,
             name: " with equal times and `Checkpoint`",
         },
     ] {
         state.get_or_insert(run.check(&initial, &commands)?);
+    }
+    if S::shares_entries(level) {
+        let name = " and the next two, in a shared entry";
+        Run { level, time_us, marker: Some(Marker::NoOp), shared: 3, name }
+            .check(&initial, &commands)?;
     }
     Ok(state.unwrap_or(initial))
 }
@@ -106,6 +116,8 @@ struct Run {
     time_us: fn(u64) -> u64,
     /// The entry after each command, and before the first.
     marker: Option<Marker>,
+    /// The number of commands in an entry.
+    shared: usize,
     name: &'static str,
 }
 
@@ -136,6 +148,9 @@ impl Run {
                 })?;
                 expected.compare(&step.observe(&mut reloaded.state)?).map_err(|it| lost_in_checkpoint(&it))?;
                 reloaded = Subject::reload(&reloaded.state, self.level, step.index)?;
+                if S::shares_entries(self.level) && expected.live.range(0, u64::MAX).next().is_some() {
+                    return Err("`live` is not empty, which a state that shares entries requires".to_owned());
+                }
                 let revived = expected.live.range(0, u64::MAX).find(|index| *index != step.index && !live.contains(*index));
                 revived.map_or(Ok(()), |index| Err(format!("`live` has gained the index {index}, which may already be erased")))
             })?;
@@ -147,9 +162,12 @@ impl Run {
         Ok(if S::IS_ON_DISK { first.state.clone() } else { first.state })
     }
 
-    fn steps<'a>(&'a self, commands: &[&'a [u8]]) -> Vec<Step<'a>> {
+    fn steps<'a>(&'a self, commands: &'a [&'a [u8]]) -> Vec<Step<'a>> {
         let mut entries = Vec::new();
-        for command in [None].into_iter().chain(commands.iter().copied().enumerate().map(Some)) {
+        for command in [None]
+            .into_iter()
+            .chain((0..).step_by(self.shared).zip(commands.chunks(self.shared)).map(Some))
+        {
             entries.push((command, command.is_none().then_some(Marker::Level(self.level))));
             entries.extend(self.marker.map(|marker| (command, Some(marker))));
         }
@@ -182,25 +200,28 @@ where
     })
 }
 
-/// One entry: a marker, or else a command.
+/// One entry: a marker, or else commands.
 struct Step<'a> {
     run: &'a Run,
     index: u64,
-    /// The last command up to here, and its position.
-    command: Option<(usize, &'a [u8])>,
+    /// The last commands up to here, and the position of the first.
+    command: Option<(usize, &'a [&'a [u8]])>,
     marker: Option<Marker>,
 }
 
 impl Step<'_> {
-    fn apply<S: StateMachine>(&self, state: &mut S) -> Result<Option<S::Outcome>, String> {
-        let (None, Some((position, bytes))) = (self.marker, self.command) else {
+    fn apply<S: StateMachine>(&self, state: &mut S) -> Result<Vec<S::Outcome>, String> {
+        let (None, Some((position, commands))) = (self.marker, self.command) else {
             self.marker.into_iter().for_each(|marker| state.pass(self.index, marker));
-            return Ok(None);
+            return Ok(Vec::new());
         };
-        let applied = state.apply(self.index, (self.run.time_us)(position as u64), bytes);
-        applied
-            .map(|it| Some(it.outcome))
-            .map_err(|error| format!("it is unsupported, which stops every node: {error}"))
+        let apply = |bytes: &&[u8]| {
+            let applied = state.apply(self.index, (self.run.time_us)(position as u64), bytes);
+            applied
+                .map(|it| it.outcome)
+                .map_err(|error| format!("it is unsupported, which stops every node: {error}"))
+        };
+        commands.iter().map(apply).collect()
     }
 
     fn flush(&self, state: &mut impl StateMachine) -> Result<(), String> {
@@ -235,7 +256,8 @@ impl Step<'_> {
             catch_panic(work).unwrap_or_else(|_panic| Err("the state machine panicked".to_owned()));
         done.map_err(|problem| {
             let place = match self.command {
-                Some((position, bytes)) => {
+                Some((position, commands)) => {
+                    let bytes = commands[0];
                     let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
                     format!("command {position} ({}, \"{shown}\")", S::describe(bytes))
                 }
@@ -249,8 +271,8 @@ impl Step<'_> {
 
 impl<O: PartialEq + fmt::Debug> Observed<O> {
     fn compare(&self, other: &Self) -> Result<(), String> {
-        if let (Some(one), Some(other)) = (&self.outcome, &other.outcome)
-            && one != other
+        if let Some((one, other)) =
+            self.outcome.iter().zip(&other.outcome).find(|(one, other)| one != other)
         {
             return Err(format!("the outcome, {one:?} and {other:?}"));
         }

@@ -11,19 +11,22 @@ use std::{
 use replication::{ENTRY_OVERHEAD_BYTES, STAMP_BYTES};
 use wal::{Entry, EntryKind};
 
-use crate::{Applied, Marker, StateMachine, Unsupported, error::StateError, start::level_of};
+use crate::{
+    Applied, Marker, StateMachine, Unsupported, error::StateError, shared_entry::Sharing,
+    start::level_of,
+};
 
 /// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
 /// and small entries take as long as large ones.
 const WEIGHT_MIN: usize = 256;
 
-/// The result of applying one entry.
+/// The result of applying one entry, or one command of a [shared](StateMachine::shares_entries) entry.
 pub struct AppliedEntry<S: StateMachine> {
     /// The outcome, or `None` if the entry is not a command.
     pub outcome: Option<S::Outcome>,
     /// The event, which the observer may take.
     pub event: Option<S::Event>,
-    /// The state's hash after the entry.
+    /// The state's hash after the entry. Of commands that share an entry, only the last has it.
     pub hash: Option<u64>,
     pub(super) weight: usize,
 }
@@ -34,7 +37,7 @@ impl<S: StateMachine> fmt::Debug for AppliedEntry<S> {
     }
 }
 
-/// Applies the next entry. The state machine sees no feature level below `level_min`.
+/// Applies the next entry as one that is not shared. The state machine sees no feature level below `level_min`.
 ///
 /// # Errors
 /// The command is not supported, or the state machine panicked. After a panic the state must not be used.
@@ -57,8 +60,52 @@ pub fn apply_entry<S: StateMachine>(
     }
 }
 
-pub(crate) fn default_weight(entry: &Entry) -> usize {
-    (entry.payload.len() + ENTRY_OVERHEAD_BYTES).max(WEIGHT_MIN)
+/// Like [`apply_entry`], for any entry. Passes on the result of each of its commands.
+#[inline]
+pub(crate) fn apply_commands<S: StateMachine>(
+    state: &mut S,
+    entry: &Entry,
+    level_min: u16,
+    sharing: Sharing,
+    mut on_result: impl FnMut(AppliedEntry<S>),
+) -> Result<(), StateError> {
+    let Some((time_us, mut commands)) = sharing.unpack(entry) else {
+        return apply_entry(state, entry, level_min).map(on_result);
+    };
+    let (index, count) = (entry.index, commands.len());
+    while let Some(command) = commands.next() {
+        let left = commands.len();
+        let applied = panic::catch_unwind(AssertUnwindSafe(|| {
+            let Applied { outcome, event, weight } = state.apply(index, time_us, command)?;
+            let weight = weight.unwrap_or_else(|| command_weight(command)).max(WEIGHT_MIN);
+            let hash = if left == 0 { state.hash() } else { None };
+            Ok(AppliedEntry { outcome: Some(outcome), event, hash, weight })
+        }));
+        let place = || format!("command {} of {count}", count - left);
+        let panicked = |_panic| StateError::Panicked {
+            index,
+            kind: format!("{}: {}", place(), S::describe(command)),
+        };
+        let unsupported = |Unsupported(reason)| StateError::UnreadableCommand {
+            index,
+            reason: format!("{}: {reason}", place()),
+        };
+        on_result(applied.map_err(panicked)?.map_err(unsupported)?);
+    }
+    Ok(())
+}
+
+/// The weight of an entry whose state machine gives none.
+pub(crate) fn default_weight(entry: &Entry, sharing: Sharing) -> usize {
+    match sharing.unpack(entry) {
+        Some((_, commands)) => commands.map(command_weight).sum(),
+        None => (entry.payload.len() + ENTRY_OVERHEAD_BYTES).max(WEIGHT_MIN),
+    }
+}
+
+/// A command weighs as much in a shared entry as in its own.
+fn command_weight(command: &[u8]) -> usize {
+    (command.len() + STAMP_BYTES + ENTRY_OVERHEAD_BYTES).max(WEIGHT_MIN)
 }
 
 fn apply<S: StateMachine>(
@@ -66,7 +113,7 @@ fn apply<S: StateMachine>(
     entry: &Entry,
     level_min: u16,
 ) -> Result<AppliedEntry<S>, Unsupported> {
-    let size = default_weight(entry);
+    let size = default_weight(entry, Sharing::NONE);
     let marker = match entry.kind {
         EntryKind::NoOp => Marker::NoOp,
         EntryKind::Config => Marker::Level(level_of(entry).max(level_min)),

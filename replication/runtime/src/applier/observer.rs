@@ -15,6 +15,12 @@ pub trait Observer<S: StateMachine>: Send + Sync + 'static {
     /// Receives a batch before its proposers get their outcomes.
     fn applied(&self, batch: Batch<'_, S>);
 
+    /// False saves the copies that a batch with shared entries needs.
+    #[doc(hidden)]
+    fn reads_batches(&self) -> bool {
+        true
+    }
+
     /// Called once the proposers of the last batch have their outcomes. Work that should not delay them belongs here.
     fn responded(&self) {}
 
@@ -28,6 +34,10 @@ pub trait Observer<S: StateMachine>: Send + Sync + 'static {
 /// The observer of an application that needs none.
 impl<S: StateMachine> Observer<S> for () {
     fn applied(&self, _: Batch<'_, S>) {}
+
+    fn reads_batches(&self) -> bool {
+        false
+    }
 }
 
 /// Consecutive entries that were applied together.
@@ -35,7 +45,8 @@ impl<S: StateMachine> Observer<S> for () {
 pub struct Batch<'a, S: StateMachine> {
     /// The state after the last entry.
     pub state: &'a S,
-    /// The log entries.
+    /// The log entries. A [shared](StateMachine::shares_entries) one appears as an entry for each command, all with its
+    /// index, and always in one batch.
     pub entries: &'a [Entry],
     /// The result of each entry.
     pub results: &'a mut [AppliedEntry<S>],

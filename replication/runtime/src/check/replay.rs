@@ -7,7 +7,7 @@ use wal::{CHUNK_BYTES, CheckpointId, RottenPart, Store};
 use super::{CheckError, MemoryWatch, catch_panic, difference, load_watched};
 use crate::{
     StateMachine,
-    applier::{DATABASE_BATCH_ENTRIES, apply_entry},
+    applier::DATABASE_BATCH_ENTRIES,
     database::Scratch,
     error::StateError,
     start::{Start, reader},
@@ -99,15 +99,10 @@ impl Replay<'_> {
                 read => read?,
             };
             applied = entries.last().expect("an applied entry is in the log").index;
-            for entry in &entries {
-                // The live state has applied the same cached entry, so a flip in that would otherwise repeat. It has
-                // also applied it without an error.
-                if !entry.is_intact()
-                    || apply_entry(&mut copy.state, entry, copy.restored_level).is_err()
-                {
-                    return Ok(Err(Replayed::Differs));
-                }
-                copy.head.record(entry);
+            // The live state has applied the same cached entries, so a flip in those would otherwise repeat. It has also
+            // applied them without an error.
+            if !entries.iter().all(wal::Entry::is_intact) || copy.apply(&entries).is_err() {
+                return Ok(Err(Replayed::Differs));
             }
             if S::IS_ON_DISK
                 && let Err(error) = copy.state.flush(applied)

@@ -12,6 +12,7 @@ use crate::{
     applier::{CheckpointUrgency, default_weight},
     check::{CheckError, Encoding, catch_panic},
     error::StateError,
+    shared_entry::Sharing,
     start::{self, Levels, Start, read_header},
 };
 
@@ -85,7 +86,7 @@ impl Databases {
         let directory = Directory { path: self.scratch.directories.path(&name), name, owner: None };
         let reopened = catch_panic(|| S::reopen(&directory.path)).or(Err("`reopen` panicked"))?;
         let (state, index) = reopened?.ok_or("`reopen` found no database")?;
-        let (at, head, origin) = locate(index, store, recovery)?;
+        let (at, head, origin) = locate::<S>(index, store, recovery, levels)?;
         tracing::info!(index, "database reopened");
         Ok((
             Start { at, state, head, restored_level: levels.restored, initial: None, directory },
@@ -95,10 +96,11 @@ impl Databases {
 }
 
 /// Finds the entry at which a database is, and the header there, without reading the commands before it.
-fn locate(
+fn locate<S: StateMachine>(
     index: u64,
     Store { archive, reader }: &Store,
     recovery: &Recovery,
+    levels: Levels,
 ) -> Result<(EntryId, CheckpointHeader, Origin), Unusable> {
     let checkpoint = archive.checkpoints().first().copied();
     let base = checkpoint.map_or(0, |id| id.index);
@@ -119,18 +121,21 @@ fn locate(
         head.record(&entry);
         last = if entry.kind == EntryKind::Checkpoint { at } else { last };
     }
-    let urgency = CheckpointUrgency { last, log_bytes: weight(reader, last, index)?, due_us: None };
+    let sharing = Sharing::of::<S>(levels.restored, &head.configs);
+    let log_bytes = weight(reader, last, index, sharing)?;
+    let urgency = CheckpointUrgency { last, log_bytes, ..CheckpointUrgency::default() };
     let at = EntryId { term: Term(term), index: Index(index) };
     Ok((at, head, Origin::Reopened { checkpoint, head: stored, urgency }))
 }
 
 /// Estimates the weight of these entries, so that restarts do not postpone the next checkpoint.
-fn weight(reader: &Reader, after: u64, last: u64) -> Result<u64, wal::Error> {
+fn weight(reader: &Reader, after: u64, last: u64, sharing: Sharing) -> Result<u64, wal::Error> {
     let count = last.saturating_sub(after);
     let (samples, mut sum) = (count.min(SAMPLES), 0);
     for nth in 0..samples {
-        sum +=
-            reader.entry(last - nth * (count / samples))?.as_ref().map_or(0, default_weight) as u64;
+        sum += reader
+            .entry(last - nth * (count / samples))?
+            .map_or(0, |it| default_weight(&it, sharing)) as u64;
     }
     Ok((sum / samples.max(1)).saturating_mul(count))
 }

@@ -9,7 +9,7 @@ use crate::applier::CheckpointUrgency;
 
 /// Time after which an unfulfilled checkpoint request is repeated.
 const RETRY_AFTER: Micros = Micros::from_millis(1_000);
-/// A restart replays this many entries within the second for which a sole voter waits anyway.
+/// A restart replays this many commands within the second for which a sole voter waits anyway.
 const REPLAYED_ENTRIES_MAX: u64 = 100_000;
 /// The shortest interval between checkpoints that only the number of entries causes.
 const ENTRIES_INTERVAL_MIN: Micros = Micros::from_millis(60_000);
@@ -72,11 +72,11 @@ impl<H: Host> Node<H> {
     fn is_due(
         &self,
         now: Micros,
-        CheckpointUrgency { last, log_bytes, due_us }: CheckpointUrgency,
+        CheckpointUrgency { last, log_bytes, further_commands, due_us }: CheckpointUrgency,
     ) -> bool {
         let enough = self.shared.setup.checkpoint_bytes.max(self.shared.history.checkpoint_bytes());
         let since = self.checkpoints.requested.map_or(self.checkpoints.started, |(_, when)| when);
-        let entries = self.shared.applier.applied() - last;
+        let entries = self.shared.applier.applied() - last + further_commands;
         let reclaim_interval = Micros::from_millis(
             self.shared.history.checkpoint_bytes() / RECLAIM_BYTES_PER_S * 1_000,
         );

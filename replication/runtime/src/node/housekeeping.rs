@@ -1,7 +1,7 @@
 //! The node's periodic work. It runs together with a heartbeat where there is one, so that an idle node wakes once
 //! for both, and its status report shares the heartbeat's datagram.
 
-use election::Micros;
+use election::{Index, Micros};
 use replication::{Message, NO_ROUND};
 
 use super::{Host, Node};
@@ -58,7 +58,8 @@ impl<H: Host> Node<H> {
         self.watermarks.record_times(&self.shared.clock);
         self.watermarks.record_own(self.replica.watermark(), clock_ahead_s);
         self.watermarks.store_if_due(|watermarks| self.host.store_watermarks(watermarks));
-        self.load.sample(self.view.commit);
+        // Sharing lowers the number of entries, but not the load.
+        self.load.sample(Index(self.view.commit.0 + self.shared.applier.further_commands()));
         self.should_gather = self.load.is_high() && self.host.is_short_of_cpu();
         self.commit_notifier.sample(self.load.is_steady());
         self.process_inputs()

@@ -16,10 +16,6 @@ impl<R> Proposals<R> {
         Self { batches: BTreeMap::new() }
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.batches.values().map(|(responders, _)| responders.len()).sum()
-    }
-
     /// The commit index at the arrival of the oldest proposal.
     pub(super) fn oldest(&self) -> Option<Index> {
         self.batches.values().next().map(|(_, commit)| *commit)
@@ -69,6 +65,7 @@ mod tests {
         for (first, count, expected) in cases {
             assert_eq!(proposals.take(ProposalId(first), count).unwrap_or_default(), expected);
         }
-        assert_eq!((proposals.len(), proposals.oldest()), (2, Some(Index(4))));
+        assert_eq!(proposals.oldest(), Some(Index(4)));
+        assert_eq!(proposals.take(ProposalId(7), 9).unwrap(), [7, 8]);
     }
 }

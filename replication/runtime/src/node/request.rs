@@ -6,7 +6,7 @@ use replication::{BatchInput, Change, CommittedBatch, Input, Outcome, ProposalId
 use tokio::sync::oneshot;
 
 use super::{Host, Node, OutcomeOf};
-use crate::applier::{ProposeFailure, Responder, deliver};
+use crate::applier::{ProposeFailure, Proposers, Responder, deliver};
 
 /// The urgency of a proposal or a read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -102,11 +102,14 @@ impl<H: Host> Node<H> {
 
     /// Turns the proposals that have arrived into one input.
     pub(super) fn close_batch(&mut self) {
-        if !self.open_batch.is_empty() {
+        if self.open_batch.is_empty() {
+            return;
+        }
+        let (bodies, proposers) = self.take_entries();
+        if !bodies.is_empty() {
             let first = ProposalId(self.next_id);
-            self.next_id += self.open_batch.len() as u64;
-            let (bodies, responders) = self.open_batch.drain(..).unzip();
-            self.proposals.insert(first, responders, self.view.commit);
+            self.next_id += bodies.len() as u64;
+            self.proposals.insert(first, proposers, self.view.commit);
             self.inputs.push(BatchInput::Proposals { first, bodies });
         }
     }
@@ -167,7 +170,9 @@ impl<H: Host> Node<H> {
             return 1;
         };
         let count = responders.len() as u64;
-        self.host.proposals_ended(outcome, count);
+        let commands: usize = responders.iter().map(Proposers::count).sum();
+        self.pending_commands -= commands;
+        self.host.proposals_ended(outcome, commands as u64);
         let failure = match outcome {
             Outcome::Committed(index) => {
                 self.committed.push((index.0, responders));
@@ -176,7 +181,7 @@ impl<H: Host> Node<H> {
             Outcome::NotAccepted(failure) => ProposeFailure::NotAccepted(failure),
             Outcome::Unknown => ProposeFailure::Unknown,
         };
-        for responder in responders {
+        for responder in responders.into_iter().flat_map(Proposers::into_responders) {
             deliver(responder, Err(failure));
         }
         count

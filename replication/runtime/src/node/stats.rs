@@ -90,7 +90,7 @@ impl<H: Host> Node<H> {
         }
         self.publish_outage();
         self.view.storage = self.shared.reports.storage(&self.view);
-        let (overflow, proposals) = (self.wal_queue.len(), self.proposals.len());
+        let (overflow, proposals) = (self.wal_queue.len(), self.pending_commands);
         self.host.sample(Sample {
             status: &status,
             view: &self.view,

@@ -3,14 +3,13 @@
 use std::{io::Write, path::Path, sync::Arc};
 
 use bytes::Bytes;
-use election::{EntryId, Index, Term};
+use election::EntryId;
 use tokio::task::spawn_blocking;
 use wal::{Entry, EntryKind, Overlay, RealIo, RottenPart};
 
 use super::{Error, ErrorKind, Internals, ReplicatedLog, identity};
 use crate::{
     Pace, StateMachine,
-    applier::apply_entry,
     backup::{
         CHUNK_BYTES, Head, LiveError, LiveReader, StateSink, StoppedLog, Verdict, Writer,
         check_state, compare_reloaded, with_chunks,
@@ -204,11 +203,7 @@ fn apply_rest<S: StateMachine>(
         && next <= log.recovery.last.0
     {
         let Ok(entries) = log.read_from(next)? else { return Ok(Some(next)) };
-        for entry in &entries {
-            apply_entry(&mut end.state, entry, end.restored_level)?;
-            end.head.record(entry);
-            end.at = EntryId { term: Term(entry.term), index: Index(entry.index) };
-        }
+        end.apply(&entries)?;
         if S::IS_ON_DISK {
             end.state.flush(end.at.index.0).map_err(|error| end.directory.error(error))?;
         }

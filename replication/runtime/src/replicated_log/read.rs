@@ -74,7 +74,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
         let live = read.map_err(|_cancelled| ReadError::Stopped)??;
         match live.damaged {
             Some((_, error)) => Err(error.into()),
-            None => Ok(live.entries.iter().filter_map(Command::of).collect()),
+            None => Ok(Command::of(&live.entries, self.inner.applier.sharing())),
         }
     }
 

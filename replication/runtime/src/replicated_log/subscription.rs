@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 use wal::{Entry, EntryKind};
 
 use super::{ReadError, ReplicatedLog};
-use crate::StateMachine;
+use crate::{StateMachine, shared_entry::Sharing};
 
 /// The bytes that a subscription reads and buffers at once.
 const READ_BYTES_MAX: usize = 1 << 20;
@@ -23,13 +23,33 @@ pub struct Command {
     pub time_us: u64,
     /// The bytes that were proposed.
     pub bytes: Bytes,
+    /// Whether no later command has the same index. It is false only in a [shared](StateMachine::shares_entries) entry.
+    /// Store the index, for a later [`subscribe`](ReplicatedLog::subscribe), only with the last command.
+    pub is_last: bool,
 }
 
 impl Command {
-    pub(super) fn of(entry: &Entry) -> Option<Self> {
-        let (time_us, bytes) =
-            split_stamp(&entry.payload).filter(|_| entry.kind == EntryKind::Command)?;
-        Some(Self { index: entry.index, time_us, bytes })
+    /// The commands of applied entries.
+    pub(super) fn of(entries: &[Entry], sharing: Sharing) -> Vec<Self> {
+        let mut all = Vec::new();
+        for entry in entries.iter().filter(|entry| entry.kind == EntryKind::Command) {
+            let command =
+                |time_us, bytes, is_last| Self { index: entry.index, time_us, bytes, is_last };
+            if let Some((time_us, commands)) = sharing.unpack(entry) {
+                let left = (0..commands.len()).rev();
+                all.extend(
+                    commands
+                        .zip(left)
+                        .map(|(it, left)| command(time_us, entry.payload.slice_ref(it), left == 0)),
+                );
+            } else {
+                all.extend(
+                    split_stamp(&entry.payload)
+                        .map(|(time_us, bytes)| command(time_us, bytes, true)),
+                );
+            }
+        }
+        all
     }
 }
 
@@ -63,7 +83,7 @@ impl<S: StateMachine> Subscription<S> {
             let read = spawn_blocking(move || reader.read(first, last, READ_BYTES_MAX)).await;
             let entries = read.map_err(|_cancelled| ReadError::Stopped)??;
             self.after = entries.last().map_or(self.after, |entry| entry.index);
-            self.buffered.extend(entries.iter().filter_map(Command::of));
+            self.buffered.extend(Command::of(&entries, self.log.inner.applier.sharing()));
         }
     }
 }

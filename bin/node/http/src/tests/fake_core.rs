@@ -269,7 +269,13 @@ async fn run_leader(
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
-                applier.commit(last, [(last, [responder].into())], None).unwrap();
+                applier
+                    .commit(
+                        last,
+                        [(last, [replicated_log::applier::Proposers::One(responder)].into())],
+                        None,
+                    )
+                    .unwrap();
             }
             Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
