@@ -170,6 +170,8 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a cluster has healed its states",
     "the power failed under a database",
     "a command of a batch succeeded",
+    "a command of a batch found a full disk",
+    "a command shared its entry",
     "the start of a fork was found exactly",
     "a node kept serving despite a fork",
     // History.

@@ -11,6 +11,7 @@ mod key_value;
 mod linearizability;
 mod membership;
 mod on_disk;
+mod sharing;
 mod test_kit;
 mod timeouts;
 mod versions;

@@ -29,6 +29,7 @@ mod one_time_code;
 mod parsers;
 #[cfg(feature = "node-parsers")]
 mod push;
+mod shared_entry;
 #[cfg(feature = "node-parsers")]
 mod slack_api;
 mod slack_payload;
@@ -77,6 +78,7 @@ pub const TARGETS: &[Target] = &[
     wal_files::TARGET,
     wal_ops::TARGET,
     parsers::WIRE,
+    shared_entry::TARGET,
     parsers::COMMAND,
     checkpoint::TARGET,
     parsers::CLUSTER_CONFIG,

@@ -24,6 +24,7 @@ mod run_rounds;
 mod run_scenarios;
 mod run_seeds;
 mod runtime;
+mod sharing;
 mod states;
 mod survival;
 mod wan;
@@ -108,6 +109,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(runtime::MUTANTS)
         .chain(states::MUTANTS)
         .chain(database::MUTANTS)
+        .chain(sharing::MUTANTS)
         .chain(disputes::MUTANTS)
         .chain(duties::MUTANTS)
         .chain(regressions::MUTANTS)
@@ -175,6 +177,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Seeds(seeds) => simulator.run_mutant(mutant.name, seeds)?,
             By::Duties(seeds) => simulator.only("--duties").run_mutant(mutant.name, seeds)?,
             By::Clocks(seeds) => simulator.only("--clocks").run_mutant(mutant.name, seeds)?,
+            By::Sharing(seeds) => simulator.only("--sharing").run_mutant(mutant.name, seeds)?,
             By::Database(seeds) => simulator.only("--database").run_mutant(mutant.name, seeds)?,
             By::Disputes(seeds) => simulator.only("--disputes").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),

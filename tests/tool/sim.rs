@@ -22,6 +22,7 @@ Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network a
   --forks            run only the fork scenario: restored disks and false fence results
   --database         run only the scenario of a state on disk, which otherwise one seed in 4 has
   --disputes         run only the scenario of wrong states: flipped bits and faulty builds
+  --sharing          run only an upgrade to a version whose commands share entries
   --duties           run only the scenario of the leader's duties, which otherwise one seed in 16 has
   --clocks           run only the scenario in which every clock is wrong, which otherwise one seed in 4 has
   --wan              run only the scenario of slow links, which checks liveness
@@ -106,6 +107,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Task>, St
             "--clocks" => batch.options.only_clocks = true,
             "--wan" => batch.options.only_wan = true,
             "--database" => batch.options.only_database = true,
+            "--sharing" => batch.options.only_sharing = true,
             "--disputes" => batch.options.only_disputes = true,
             "--forks" => batch.options.only_forks = true,
             "--until-violation" => batch.stops_early = true,

@@ -82,6 +82,8 @@ pub struct Options {
     pub only_database: bool,
     /// Run only the scenario of wrong states.
     pub only_disputes: bool,
+    /// Run only the upgrade to shared entries, for every seed.
+    pub only_sharing: bool,
     /// Run only the scenario of slow links.
     pub only_wan: bool,
     /// Run only the scenario of duties, for every seed.
@@ -118,7 +120,7 @@ pub struct Report {
 }
 
 /// Runs one seed: first the main scenario, then those of forks, wrong states and slow links, and for some seeds those of duties,
-/// wrong clocks and a database. All but the first are skipped if an option overrides any of the seed's parameters.
+/// wrong clocks, a database and shared entries. All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_forks {
@@ -129,6 +131,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     }
     if options.only_disputes {
         return forks::run_disputes(seed, options);
+    }
+    if options.only_sharing {
+        return forks::run_sharing(seed, options);
     }
     if options.only_wan {
         return wan::run(seed, options);
@@ -151,11 +156,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.hash = report.hash.rotate_left(1) ^ other.hash;
         report.counters.extend(other.counters);
     }
-    let rarer = [duties::run, wrong_clocks::run, forks::run::<true>].into_iter().zip([
-        duties::EVERY,
-        wrong_clocks::EVERY,
-        forks::DATABASE_EVERY,
-    ]);
+    let rarer = [duties::run, wrong_clocks::run, forks::run::<true>, forks::run_sharing]
+        .into_iter()
+        .zip([duties::EVERY, wrong_clocks::EVERY, forks::DATABASE_EVERY, forks::SHARING_EVERY]);
     for (scenario, _) in rarer.filter(|(_, every)| seed.is_multiple_of(*every)) {
         let mut other = scenario(seed, options);
         if other.violation.is_some() {

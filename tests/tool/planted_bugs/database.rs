@@ -123,7 +123,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "restart-postpones-checkpoint",
         removed: "counting the log before a restart toward the next checkpoint",
         caught: Library("restarts_neither_postpone_nor_lose_a_checkpoint"),
-        changes: &[(RUNTIME, "weight(reader, last, index)", "Ok(0)")],
+        changes: &[(RUNTIME, "log_bytes = «weight(reader, last, index, sharing)»", "Ok(0)")],
     },
     Mutant {
         trap: None,

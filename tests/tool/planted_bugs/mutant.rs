@@ -34,6 +34,7 @@ impl Mutant {
             | By::Clocks(_)
             | By::Database(_)
             | By::Disputes(_)
+            | By::Sharing(_)
             | By::Bursts(_)
             | By::Scenario(_)
             | By::Obedient(..)
@@ -87,6 +88,8 @@ pub(super) enum By {
     Database(u64),
     /// The same for `cargo sim --disputes`.
     Disputes(u64),
+    /// The same for `cargo sim --sharing`.
+    Sharing(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.

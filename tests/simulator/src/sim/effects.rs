@@ -47,7 +47,7 @@ impl World {
                 self.trace_event("durable", id, ticket.0, 0);
                 self.check_vote(id)?;
             }
-            Output::Applied { entry, outcome, hash } => {
+            Output::Applied { entry, outcome, hash, .. } => {
                 self.check_applied(id, &entry, outcome, hash)?;
             }
             Output::Archived(work) => self.check_archived(id, work)?,

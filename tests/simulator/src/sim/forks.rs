@@ -14,6 +14,8 @@
 //! value of the node's own history, and equal histories must have equal checkpoints.
 //!
 //! A third run has one history, and damages the states instead (`forks/disputes.rs`).
+//!
+//! Each can also run with an upgrade to a version that shares entries (`forks/sharing.rs`).
 
 mod batches;
 mod database;
@@ -21,6 +23,7 @@ mod disputes;
 mod histories;
 mod on_disk;
 mod process;
+mod sharing;
 mod state;
 
 use std::collections::BTreeMap;
@@ -30,6 +33,7 @@ use election::{Micros, NodeId};
 use replicated_log::node::PeerEvent;
 use replication::{ClusterConfig, LinkEvent, Settings, Watermarks, codec};
 
+pub(super) use self::sharing::{SHARING_EVERY, run_sharing};
 use self::{
     disputes::Disputes,
     histories::{Histories, Tip},
@@ -69,6 +73,8 @@ enum Event {
     },
     Fault,
     Reconnect(NodeId),
+    Upgrade(NodeId),
+    SpaceFreed(NodeId),
 }
 
 impl From<NetEvent> for Event {
@@ -97,6 +103,8 @@ struct Machine<const IS_ON_DISK: bool> {
     is_power_failing: bool,
     /// The log of the last process, which may have installed a checkpoint just before such a cut.
     last_tips: BTreeMap<u64, Tip>,
+    /// Whether its program is the version that shares entries.
+    is_upgraded: bool,
     process: Option<Process<IS_ON_DISK>>,
 }
 
@@ -117,6 +125,8 @@ struct ForkWorld<const IS_ON_DISK: bool> {
     writes_watermarks: bool,
     /// Only in the scenario of wrong states.
     disputes: Option<Disputes>,
+    /// Only in a run with sharing: the time from which a machine gets the new version when it starts.
+    upgrade_at: Option<Micros>,
     faults: u64,
     trace: Trace,
 }
@@ -165,6 +175,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     off_until: Micros(0),
                     is_power_failing: false,
                     last_tips: BTreeMap::new(),
+                    is_upgraded: false,
                     process: None,
                 },
             )
@@ -193,6 +204,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             fence_lies: rng.chance(400) && !has_disputes,
             writes_watermarks: rng.chance(700),
             disputes,
+            upgrade_at: None,
             faults: 0,
             trace: Trace::new(seed, options.print_events),
             rng,
@@ -238,6 +250,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     self.process_event(node, incarnation, event)?;
                 }
                 Event::Fault => self.inject_fault()?,
+                Event::Upgrade(node) => self.upgrade(node),
+                Event::SpaceFreed(node) => self.report_space(node, 1 << 30)?,
                 Event::Reconnect(node) => self.partition(node, false),
             }
         }
@@ -269,6 +283,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         self.queue.after(next_us, Event::Fault);
         if self.disputes.is_some() {
             return self.inject_wrong_state(node, lasts_us);
+        }
+        if self.upgrade_at.is_some() {
+            self.inject_proposal_fault(lasts_us)?;
         }
         match self.rng.below(10) {
             0..3 => self.stop(node, lasts_us),

@@ -82,6 +82,8 @@ pub(crate) enum Output<O> {
         entry: Entry,
         outcome: Option<O>,
         hash: u64,
+        /// False if the next command shares its entry.
+        is_last: bool,
     },
     Archived(Work),
     /// The log now begins at this index.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use replicated_log::{Pace, ProposeFailure, Submitted, node::Request};
+use replication::ProposeError;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::sim::{
@@ -19,11 +20,13 @@ type Response = oneshot::Receiver<Result<Submitted<u64>, ProposeFailure>>;
 /// The batches of one process. A command is known by its hash, which is also its outcome.
 #[derive(Debug, Default)]
 pub(super) struct Batches {
-    /// For each batch, the index of its last success and the commands that still wait.
+    /// For each batch, the position of its last success and the commands that still wait.
     waiting: Vec<(u64, VecDeque<(u64, Response)>)>,
-    /// The index of each command that the process has applied.
-    applied: BTreeMap<u64, u64>,
+    /// The index of each command that the process has applied, and its position among them, from 1.
+    applied: BTreeMap<u64, (u64, u64)>,
     refused: BTreeSet<u64>,
+    /// The last applied index, and the number of its commands so far.
+    entry: (u64, usize),
 }
 
 impl Batches {
@@ -39,8 +42,15 @@ impl Batches {
         Request::ProposeAll { commands, pace }
     }
 
-    pub(super) fn on_applied(&mut self, index: u64, command: u64) -> Checked {
-        if self.applied.insert(command, index).is_some() || self.refused.contains(&command) {
+    pub(super) fn on_applied(&mut self, index: u64, command: u64, pending_max: usize) -> Checked {
+        self.entry = (index, if self.entry.0 == index { self.entry.1 + 1 } else { 1 });
+        if self.entry.1 > pending_max {
+            return violated(format!("the entry {index} has more commands than may be pending"));
+        }
+        let position = self.applied.len() as u64 + 1;
+        if self.applied.insert(command, (index, position)).is_some()
+            || self.refused.contains(&command)
+        {
             return violated(format!("the command at {index} was already applied or refused"));
         }
         Ok(())
@@ -53,14 +63,21 @@ impl Batches {
                 match response.try_recv() {
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Closed) | Ok(Err(ProposeFailure::Unknown)) => {}
-                    Ok(Err(ProposeFailure::NotAccepted(_))) if applied.is_none() => {
+                    Ok(Err(ProposeFailure::NotAccepted(reason))) if applied.is_none() => {
+                        trace.add(
+                            "a command of a batch found a full disk",
+                            u64::from(reason == ProposeError::NoSpace),
+                        );
                         self.refused.insert(*command);
                     }
                     Ok(Ok(Submitted { index, outcome, .. }))
-                        if applied == Some(index) && outcome == *command && index > *last =>
+                        if let Some((at, position)) = applied
+                            && at == index
+                            && outcome == *command
+                            && position > *last =>
                     {
                         trace.count("a command of a batch succeeded");
-                        *last = index;
+                        *last = position;
                     }
                     Ok(wrong) => {
                         return violated(format!(

@@ -114,11 +114,21 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     /// Makes the state machine's code behave as it does on this node. Only the archiver works on copies.
     pub(super) fn enter(&mut self, node: NodeId, is_archiver: bool) {
         let now = self.queue.now();
-        HOST.set(self.disputes.as_mut().map_or_else(Host::default, |disputes| {
+        let plain = Host {
+            may_share: self.upgrade_at.is_some(),
+            is_upgraded: self.machines[&node].is_upgraded,
+            ..Host::default()
+        };
+        HOST.set(self.disputes.as_mut().map_or(plain, |disputes| {
             let host = disputes.host(node);
             let flip = host.copy_flip.filter(|(_, until)| is_archiver && now < *until);
             host.has_flipped_copy |= flip.is_some();
-            Host { is_compared: true, build: host.build, copy_flip: flip.map(|(flip, _)| flip) }
+            Host {
+                is_compared: true,
+                build: host.build,
+                copy_flip: flip.map(|(flip, _)| flip),
+                ..plain
+            }
         }));
     }
 

@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 
 use election::{NodeId, Term};
+use replicated_log::{shared_entry::Commands, start::level_of};
 use replication::STAMP_BYTES;
 use wal::{Entry, EntryKind};
 
-use super::state::next_hash;
+use super::{sharing::SHARING_LEVEL, state::next_hash};
 use crate::sim::{
     invariants::{Checked, violated},
     trace::hash_bytes,
@@ -22,16 +23,44 @@ pub(super) struct Tip {
     pub(super) hash: u64,
     /// The value of the state machine there.
     pub(super) state: u64,
+    /// The number of its commands and markers.
+    pub(super) count: u64,
+    /// Whether a configuration in it has the level that shares entries.
+    shares: bool,
 }
 
 impl Tip {
     /// This history, followed by `entry`.
     pub(super) fn then(self, entry: &Entry) -> Self {
+        let stamped = entry
+            .payload
+            .split_at_checked(STAMP_BYTES)
+            .filter(|_| entry.kind == EntryKind::Command);
+        match stamped
+            .and_then(|(stamp, body)| Some((stamp, Commands::of(body).filter(|_| self.shares)?)))
+        {
+            Some((stamp, commands)) => {
+                commands.fold(self, |tip, it| tip.then_single(entry, &[stamp, it].concat()))
+            }
+            None => self.then_single(entry, &entry.payload),
+        }
+    }
+
+    /// This history, followed by a marker or by one command of `entry`, with its timestamp.
+    pub(super) fn then_single(self, entry: &Entry, payload: &[u8]) -> Self {
+        // A command must not pass for one of the previous entry.
+        let position = if entry.index == self.index { &b"+"[..] } else { b"" };
         let bytes =
-            [&self.hash.to_le_bytes()[..], &entry.term.to_le_bytes(), &entry.payload].concat();
-        let command = entry.payload.get(STAMP_BYTES..).filter(|_| entry.kind == EntryKind::Command);
-        let state = next_hash(self.state, command.unwrap_or_default());
-        Self { index: entry.index, hash: hash_bytes(&bytes), state }
+            [&self.hash.to_le_bytes()[..], position, &entry.term.to_le_bytes(), payload].concat();
+        let command = payload.get(STAMP_BYTES..).filter(|_| entry.kind == EntryKind::Command);
+        Self {
+            index: entry.index,
+            hash: hash_bytes(&bytes),
+            state: next_hash(self.state, command.unwrap_or_default()),
+            count: self.count + 1,
+            shares: self.shares
+                || entry.kind == EntryKind::Config && level_of(entry) >= SHARING_LEVEL,
+        }
     }
 }
 

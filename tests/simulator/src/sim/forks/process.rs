@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
 use bytes::Bytes;
-use chat::limits::NEWEST_LEVEL;
 use election::{Micros, NodeId, Term};
 use replicated_log::{
     Pace,
@@ -83,12 +82,13 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     }
 
     pub(super) fn start(&mut self, node: NodeId) -> Checked {
+        let level = self.install_version(node);
         self.enter(node, false);
         let (now, machine) = (self.moment(), &self.machines[&node]);
         if machine.process.is_some() || machine.data.has_fork_marker || now.at < machine.off_until {
             return Ok(());
         }
-        let setup = self.setup.of_node(node, NEWEST_LEVEL);
+        let setup = self.setup.of_node(node, level);
         let setup = Arc::new(self.disputes.iter().fold(setup, |setup, it| it.adjust(setup)));
         let loaded =
             Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|mut disk| {
@@ -196,10 +196,19 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     }
 
     pub(super) fn on_peer(&mut self, node: NodeId, event: PeerEvent) -> Checked {
+        self.with_runtime(node, |runtime, now| runtime.on_peer(now, event))
+    }
+
+    /// Gives a node an input, if it is running.
+    pub(super) fn with_runtime(
+        &mut self,
+        node: NodeId,
+        input: impl FnOnce(&mut Runtime<State<IS_ON_DISK>>, &Moment),
+    ) -> Checked {
         let now = self.moment();
         self.enter(node, false);
         if let Some(process) = &mut self.machine(node).process {
-            process.runtime.on_peer(&now, event);
+            input(&mut process.runtime, &now);
         }
         self.handle_outputs(node)
     }
@@ -224,7 +233,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                 self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
                 // The full load is more than the slowest networks carry, so a lagging node would never compare.
                 let is_healing = self.disputes.is_some() && now.at.0 > STORM_US;
-                if IS_ON_DISK && self.rng.chance(100) && !is_healing {
+                if self.sends_batches() && self.rng.chance(100) && !is_healing {
                     let (mut rng, process) = (self.rng.fork(), self.running(node));
                     process.runtime.on_request(&now, process.batches.draw(&mut rng));
                 }
@@ -236,9 +245,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     .rng
                     .chance(if is_healing { 50 } else { 500 })
                     .then_some(Request::Propose { body, responder, pace: Pace::Now });
-                for request in
-                    write.into_iter().chain(self.rng.chance(30).then_some(Request::Checkpoint))
-                {
+                let checkpoint = self.rng.chance(30).then_some(Request::Checkpoint);
+                for request in write.into_iter().chain(self.lookalike()).chain(checkpoint) {
                     self.running(node).runtime.on_request(&now, request);
                 }
             }
@@ -268,7 +276,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     self.network.send(Route { from, to, lane }, bytes, &mut self.queue);
                 }
                 Output::Effect(effect) => self.record_effect(node, &effect),
-                Output::Applied { entry, outcome, .. } => self.on_applied(node, &entry, outcome)?,
+                Output::Applied { entry, outcome, is_last, .. } => {
+                    self.on_applied(node, &entry, outcome, is_last)?;
+                }
                 Output::Archived(work) => self.on_archived(node, work)?,
                 Output::Purged(_) => self.check_reads(node)?,
                 Output::Transferred => {
@@ -326,13 +336,32 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         Ok(())
     }
 
-    fn on_applied(&mut self, node: NodeId, entry: &Entry, outcome: Option<u64>) -> Checked {
+    const fn sends_batches(&self) -> bool {
+        IS_ON_DISK || self.upgrade_at.is_some()
+    }
+
+    /// `entry` is as an observer sees it, with one command.
+    fn on_applied(
+        &mut self,
+        node: NodeId,
+        entry: &Entry,
+        outcome: Option<u64>,
+        is_last: bool,
+    ) -> Checked {
         if IS_ON_DISK {
             self.check_applied_to_database(node, entry.index)?;
-            outcome.map_or(Ok(()), |it| self.running(node).batches.on_applied(entry.index, it))?;
+        }
+        if let Some(command) = outcome.filter(|_| self.sends_batches()) {
+            let process = self.running(node);
+            let pending_max = process.runtime.shared.setup.limits.pending_proposals_max;
+            process.batches.on_applied(entry.index, command, pending_max)?;
         }
         let process = self.running(node);
-        process.applied = process.applied.then(entry);
+        process.applied = process.applied.then_single(entry, &entry.payload);
+        if !is_last {
+            self.trace.count("a command shared its entry");
+            return Ok(());
+        }
         let (tip, term) = (process.applied, process.term);
         self.histories.commit(tip, term);
         self.trace_event("commit", node, tip.index, tip.hash);

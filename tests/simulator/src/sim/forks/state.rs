@@ -7,7 +7,7 @@ use replicated_log::{
     Applied, CheckpointError, Chunks, IndexSet, Marker, Sink, StateMachine, Unsupported,
 };
 
-use super::{database::Database, histories::Tip};
+use super::{database::Database, histories::Tip, sharing::SHARING_LEVEL};
 use crate::sim::trace::hash_bytes;
 
 thread_local! {
@@ -22,6 +22,10 @@ pub(super) struct Host {
     pub(super) is_compared: bool,
     pub(super) build: Build,
     pub(super) copy_flip: Option<CopyFlip>,
+    /// Whether any version of this run shares entries, so that no command is live.
+    pub(super) may_share: bool,
+    /// Whether this one does.
+    pub(super) is_upgraded: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -45,7 +49,7 @@ pub(super) enum CopyFlip {
 struct Values {
     /// A running hash of the entries. It stands for the outcomes, which nodes compare as they apply.
     hash: u64,
-    /// The number of entries, which only checkpoints show.
+    /// The number of commands and markers, which only checkpoints show.
     count: u64,
 }
 
@@ -73,7 +77,7 @@ impl<const IS_ON_DISK: bool> State<IS_ON_DISK> {
 
     /// Whether readers see the fold of this history.
     pub(super) const fn is_at(&self, tip: Tip) -> bool {
-        self.committed.hash == tip.state && self.committed.count == tip.index
+        self.committed.hash == tip.state && self.committed.count == tip.count
     }
 
     /// Flips bits of the count and of the hash.
@@ -109,7 +113,8 @@ impl<const IS_ON_DISK: bool> StateMachine for State<IS_ON_DISK> {
     fn apply(&mut self, index: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
         self.add(command);
         // A quarter of the commands are never live, so that the history files have gaps.
-        self.live.extend((!IS_ON_DISK && !command[0].is_multiple_of(4)).then_some(index));
+        let has_live = !IS_ON_DISK && !HOST.get().may_share;
+        self.live.extend((has_live && !command[0].is_multiple_of(4)).then_some(index));
         Ok(Applied::new(hash_bytes(command)))
     }
 
@@ -159,6 +164,19 @@ impl<const IS_ON_DISK: bool> StateMachine for State<IS_ON_DISK> {
 
     fn is_canonical(&self, _: u16) -> bool {
         HOST.get().is_compared
+    }
+
+    fn may_use_reserve(command: &[u8]) -> bool {
+        let Host { may_share, is_upgraded, .. } = HOST.get();
+        assert!(
+            !is_upgraded || command.len() == size_of::<u64>(),
+            "a shared entry is taken for a command"
+        );
+        may_share && command[0].is_multiple_of(16)
+    }
+
+    fn shares_entries(level: u16) -> bool {
+        HOST.get().is_upgraded && level >= SHARING_LEVEL
     }
 
     fn hash(&self) -> Option<u64> {

@@ -90,9 +90,10 @@ impl<O> Clone for Outputs<O> {
 
 impl<S: StateMachine> Observer<S> for Outputs<S::Outcome> {
     fn applied(&self, batch: Batch<'_, S>) {
-        for (entry, result) in batch.entries.iter().zip(batch.results) {
+        for ((entry, result), next) in batch.entries.iter().zip(batch.results).zip(1..) {
+            let is_last = batch.entries.get(next).is_none_or(|it| it.index > entry.index);
             let (outcome, hash) = (result.outcome.clone(), result.hash.unwrap_or(0));
-            self.push(Output::Applied { entry: entry.clone(), outcome, hash });
+            self.push(Output::Applied { entry: entry.clone(), outcome, hash, is_last });
         }
     }
 
