@@ -1,13 +1,16 @@
 //! The replicated log on one or three processes, which share this machine's CPUs and its disk.
 
-use std::{path::Path, thread, time::Duration};
+use std::{env, path::Path, thread, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use benches::{
     Threshold::AtMost,
     filled_log::options,
     interleave, is_full_run, median_of, median_ratio,
-    replicated::{At, CHECKPOINTS, IN_FLIGHT, Load, NODES, span, start, workload},
+    replicated::{
+        At, CHECKPOINTS, Entries, IN_FLIGHT, Load, NODES, loopback_hosts, span, start, start_on,
+        workload,
+    },
     report_line, report_target,
     wal::{Figures, Limit, RawLoop},
 };
@@ -21,6 +24,8 @@ pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
     let raws =
         (0..NODES).map(|_| RawLoop::new(dir, limit.file_bytes)).collect::<Result<Vec<_>>>()?;
     let mut cluster = start(NODES, dir, options().segment_bytes)?;
+    let hosts = loopback_hosts(&env::current_exe()?)?;
+    let mut sharing = start_on(hosts, dir, options().segment_bytes, Entries::Shared)?;
     table.section(
         "Replicated log: 3 processes, TLS, 256 B",
         "3 such loops at once, without a network",
@@ -28,14 +33,21 @@ pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
     let singles = IN_FLIGHT.map(|count| (count, "", Load::in_flight(count)));
     let batches = (64 * 64, ", 64 per call", Load::Batches(64, 64));
     for (in_flight, note, load) in singles.into_iter().chain([batches]) {
-        let rounds = interleave(ROUNDS, 2, |system| {
+        // A lone command shares nothing, and the batches would show the same as 4,096 in flight.
+        let shares = in_flight > 1 && note.is_empty();
+        let rounds = interleave(ROUNDS, if shares { 3 } else { 2 }, |system| {
             cluster.settle();
+            sharing.settle();
             match system {
                 0 => cluster.run(At::Leader, load, span()),
-                _ => run_together(&raws, in_flight, limit.span),
+                1 => run_together(&raws, in_flight, limit.span),
+                _ => sharing.run(At::Leader, load, span()),
             }
         })?;
         table.appends(&format!("{in_flight} in flight{note}"), &rounds[0], &rounds[1], None);
+        if let Some(shared) = rounds.get(2) {
+            table.appends(&format!("{in_flight} in flight, shared"), shared, &rounds[1], None);
+        }
     }
     table.section("Linearizable reads on the leader", "as many proposals in flight");
     for in_flight in [1, 512] {

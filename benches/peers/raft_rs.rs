@@ -1,10 +1,11 @@
-//! A node of raft-rs over a synced raft-engine, connected by plain TCP.
+//! A node of raft-rs over a synced raft-engine, connected by TCP, with or without TLS.
 //!
 //! It is tuned as their documentation advises. Proposals, appends and writes are batched. The leader sends an append
 //! before its own sync, so that all syncs run in parallel. Log files are prefilled and recycled, and commit indexes
 //! travel with the next append. Recent entries are read from memory, and nothing is compressed.
 
 mod network;
+mod tls;
 
 use std::{
     collections::VecDeque,
@@ -29,6 +30,7 @@ use raft::{
     storage::MemStorage,
 };
 use raft_engine::{Engine, LogBatch, ReadableSize};
+use replicated_log::{COMMAND_BYTES_MAX, shared_entry::{self, Commands}};
 use tokio::sync::oneshot;
 
 use self::network::Network;
@@ -43,14 +45,20 @@ const COMPACT_BYTES: u64 = 40 << 20;
 /// The capacity of each queue, which the proposals in flight never reach.
 const QUEUE_MAX: usize = 16_384;
 
-/// The thread that writes and syncs the log.
+/// A way to run raft-rs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Syncs {
-    /// The Raft thread, which saves two wake-ups.
-    Inline,
-    /// Another one, so that the Raft thread goes on meanwhile.
-    OnThread,
+pub enum Variant {
+    /// The Raft thread syncs, which saves two wake-ups.
+    InlineSyncs,
+    /// Another thread syncs, so that the Raft thread goes on meanwhile.
+    SyncThread,
+    /// The same, over mutual TLS.
+    Tls,
+    /// That, and the commands of one step share entries, packed by Holdfast's code.
+    TlsAndPacking,
 }
+
+const VARIANTS: [Variant; 4] = [Variant::InlineSyncs, Variant::SyncThread, Variant::Tls, Variant::TlsAndPacking];
 
 enum Input {
     Propose(Vec<u8>, oneshot::Sender<u64>),
@@ -87,32 +95,36 @@ impl Node for Handle {
 }
 
 /// Starts three nodes below `dir`.
-pub fn start(hosts: Vec<Host>, dir: &Path, syncs: Syncs) -> Result<Cluster> {
+pub fn start(hosts: Vec<Host>, dir: &Path, variant: Variant) -> Result<Cluster> {
     let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
-    let is_inline = (syncs == Syncs::Inline).to_string();
-    Cluster::start(tempfile::tempdir_in(dir)?, hosts, &[ROLE, &is_inline, &addresses.join(",")])
+    let dir = tempfile::tempdir_in(dir)?;
+    tls::create_identity(dir.path())?;
+    Cluster::start(dir, hosts, &[ROLE, &format!("{variant:?}"), &addresses.join(",")])
 }
 
 /// In a process that [`start`] has started, runs the node and exits.
 pub fn serve_if_requested() -> Result<()> {
-    if let [_, role, is_inline, addresses, id, dir] = &env::args().collect::<Vec<_>>()[..]
+    if let [_, role, variant, addresses, id, dir] = &env::args().collect::<Vec<_>>()[..]
         && role == ROLE
     {
         let addresses = addresses.split(',').map(str::parse).collect::<Result<Vec<_>, _>>()?;
-        let handle = open(id.parse()?, &addresses, dir.as_ref(), is_inline.parse()?)?;
+        let variant = VARIANTS.into_iter().find(|it| format!("{it:?}") == *variant).context("no such variant")?;
+        let handle = open(id.parse()?, &addresses, dir.as_ref(), variant)?;
         serve(async { Ok(handle) })?;
         process::exit(0);
     }
     Ok(())
 }
 
-fn open(id: u64, addresses: &[SocketAddr], dir: &Path, is_inline: bool) -> Result<Handle> {
+fn open(id: u64, addresses: &[SocketAddr], dir: &Path, variant: Variant) -> Result<Handle> {
     fs::create_dir_all(dir)?;
     let engine = Arc::new(Engine::open(raft_engine::Config {
         dir: dir.display().to_string(),
         target_file_size: ReadableSize::mb(64),
         prefill_for_recycle: true,
         prefill_limit: Some(ReadableSize::mb(256)),
+        // Files are reused only beyond this size. The default of 10 GB is slower, and fills a disk.
+        purge_threshold: ReadableSize::mb(512),
         batch_compression_threshold: ReadableSize(0),
         ..raft_engine::Config::default()
     })?);
@@ -131,8 +143,10 @@ fn open(id: u64, addresses: &[SocketAddr], dir: &Path, is_inline: bool) -> Resul
     let storage = MemStorage::new_with_conf_state((1..=NODES as u64, []));
     let raft = RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))?;
     let (inputs, queue) = sync_channel(QUEUE_MAX);
-    let network = Network::start(id, addresses, &inputs)?;
-    let writes = (!is_inline).then(|| {
+    let encrypts = matches!(variant, Variant::Tls | Variant::TlsAndPacking);
+    let tls = encrypts.then(|| tls::Configs::read(&dir.join("../.."))).transpose()?;
+    let network = Network::start(id, addresses, &inputs, tls)?;
+    let writes = (variant != Variant::InlineSyncs).then(|| {
         let (writes, queue) = sync_channel(QUEUE_MAX);
         let (engine, inputs) = (Arc::clone(&engine), inputs.clone());
         spawn(move || {
@@ -146,8 +160,8 @@ fn open(id: u64, addresses: &[SocketAddr], dir: &Path, is_inline: bool) -> Resul
     });
     let is_leader = Arc::<AtomicBool>::default();
     let handle = Handle { inputs, is_leader: Arc::clone(&is_leader) };
-    let (waiting, sum, compacted) = (VecDeque::new(), 0, 0);
-    let mut driver = Driver { raft, engine, network, writes, waiting, is_leader, sum, compacted };
+    let (waiting, sum, compacted, packs) = (VecDeque::new(), 0, 0, variant == Variant::TlsAndPacking);
+    let mut driver = Driver { raft, engine, network, writes, packs, waiting, is_leader, sum, compacted };
     spawn(move || driver.run(&queue));
     Ok(handle)
 }
@@ -180,13 +194,25 @@ fn persist(engine: &Engine, writes: Vec<Write>) -> Result<(u64, Vec<Message>)> {
     Ok((number, messages))
 }
 
+fn pack(mut entries: &[Entry]) -> Vec<Entry> {
+    let mut packed = Vec::new();
+    while let Some(first) = entries.first() {
+        let shared = shared_entry::pack(entries.iter().map(|it| &it.data[..]), COMMAND_BYTES_MAX);
+        let (count, data) = shared.unwrap_or_else(|| (1, first.data.clone()));
+        packed.push(Entry { data, ..Entry::default() });
+        entries = &entries[count..];
+    }
+    packed
+}
+
 struct Driver {
     raft: RawNode<MemStorage>,
     engine: Arc<Engine>,
     network: Network,
     /// The queue of the thread for syncs, if there is one.
     writes: Option<SyncSender<Write>>,
-    /// The proposers, in the order of their entries.
+    packs: bool,
+    /// The proposers, in the order of their commands.
     waiting: VecDeque<oneshot::Sender<u64>>,
     is_leader: Arc<AtomicBool>,
     sum: u64,
@@ -211,6 +237,9 @@ impl Driver {
                     Input::Persisted(number, messages) => self.persisted(number, messages)?,
                 }
             }
+            if self.packs {
+                proposal.entries = pack(&proposal.entries).into();
+            }
             if !proposal.entries.is_empty() {
                 self.raft.step(proposal)?;
             }
@@ -230,9 +259,9 @@ impl Driver {
         let mut ready = self.raft.ready();
         self.network.send(ready.take_messages())?;
         for entry in ready.take_committed_entries().iter().filter(|entry| !entry.data.is_empty()) {
-            self.sum += entry.data.len() as u64;
-            if let Some(responder) = self.waiting.pop_front() {
-                responder.send(self.sum).ok().context("a proposer has left")?;
+            match Commands::of(&entry.data).filter(|_| self.packs) {
+                Some(mut commands) => commands.try_for_each(|command| self.apply(command))?,
+                None => self.apply(&entry.data)?,
             }
         }
         self.raft.store().wl().append(ready.entries())?;
@@ -254,6 +283,12 @@ impl Driver {
                 self.persisted(number, messages)
             }
         }
+    }
+
+    fn apply(&mut self, command: &[u8]) -> Result<()> {
+        self.sum += command.len() as u64;
+        let Some(responder) = self.waiting.pop_front() else { return Ok(()) };
+        responder.send(self.sum).ok().context("a proposer has left")
     }
 
     fn persisted(&mut self, number: u64, messages: Vec<Message>) -> Result<()> {

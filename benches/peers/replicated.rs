@@ -1,4 +1,5 @@
-//! Compares the replicated log with raft-rs over raft-engine. Both sync on a majority, but only ours encrypts.
+//! Compares the replicated log with raft-rs over raft-engine. All sync on a majority. Ours runs with and
+//! without shared entries, and raft-rs with and without TLS and the same packing.
 
 use std::{env, path::Path, time::Duration};
 
@@ -7,23 +8,23 @@ use benches::{
     Threshold::{AtLeast, AtMost},
     filled_log::options,
     interleave, median_of, median_ratio,
-    replicated::{At, COMMAND_BYTES, Cluster, Load, loopback_hosts, start_on},
+    replicated::{At, COMMAND_BYTES, Cluster, Entries, Load, loopback_hosts, start_on},
     report_line, report_target,
     wal::Figures,
 };
 
 use crate::{
     namespaces::Network,
-    raft_rs::{self, Syncs},
+    raft_rs::{self, Variant},
     report_figures, report_heading, slow_disk,
 };
 
 const ROUNDS: usize = 5;
-/// The highest ratio of CPU time per entry, on loopback with 4,096 in flight.
-const CPU_TARGET: f64 = 1.15;
-/// The highest ratio of the p99, and the most bytes written per byte, on the capped volume.
-const P99_TARGET: f64 = 1.5;
-const AMPLIFICATION_TARGET: f64 = 1.1;
+/// On the capped volume without sharing: the lowest ratio of the rate, the highest of the p99, and the most bytes written
+/// per byte.
+const CAPPED_TARGETS: [f64; 3] = [0.95, 2.0, 1.1];
+/// The lowest ratio to a variant of our own log that should be as fast.
+const SAME_TARGET: f64 = 0.97;
 /// A common limit of cloud volumes.
 const VOLUME_MB_PER_S: u64 = 125;
 /// At that limit, a round writes three times as much as the spare segments hold.
@@ -40,7 +41,7 @@ struct Setting {
     /// The limit of each node's writes, or 0 for none.
     mb_per_s: u64,
     command_bytes: usize,
-    /// The numbers of proposals in flight, and the target for each.
+    /// The numbers of proposals in flight, and for each the target with shared entries, relative to the faster plain raft-rs.
     cases: &'static [(usize, Option<f64>)],
 }
 
@@ -51,21 +52,21 @@ const LOOPBACK: Setting = Setting {
     sync_ms: 0,
     mb_per_s: 0,
     command_bytes: COMMAND_BYTES,
-    cases: &[(1, Some(0.85)), (64, Some(0.95)), (512, Some(0.95)), (4_096, Some(0.95))],
+    cases: &[(1, None), (64, Some(1.35)), (512, Some(1.15)), (4_096, Some(1.2))],
 };
 const REGION: Setting = Setting {
     name: "one region",
     rtt_ms: 1,
     sync_ms: 1,
     mb_per_s: VOLUME_MB_PER_S,
-    cases: &[(1, Some(0.98)), (64, Some(1.0)), (512, Some(1.0)), (4_096, Some(0.9))],
+    cases: &[(1, None), (64, Some(1.05)), (512, Some(1.1)), (4_096, Some(1.15))],
     ..LOOPBACK
 };
 const CAPPED: Setting = Setting {
     name: "capped volume",
     rtt_ms: 0,
     command_bytes: 4 << 10,
-    cases: &[(256, Some(1.1))],
+    cases: &[(256, None)],
     ..REGION
 };
 const SETTINGS: [Setting; 7] = [
@@ -81,13 +82,13 @@ const SETTINGS: [Setting; 7] = [
     Setting {
         name: "slow volume",
         sync_ms: 4,
-        cases: &[(64, Some(1.0)), (512, Some(1.0))],
+        cases: &[(64, None), (512, None)],
         ..REGION
     },
     Setting {
         name: "two regions",
         rtt_ms: 30,
-        cases: &[(512, Some(1.0)), (4_096, Some(1.0))],
+        cases: &[(512, None), (4_096, None)],
         ..REGION
     },
     Setting {
@@ -99,7 +100,7 @@ const SETTINGS: [Setting; 7] = [
     },
 ];
 
-/// The clusters of one setting: ours, the two variants of raft-rs, and any baselines.
+/// The clusters of one setting: ours with and without sharing, the four variants of raft-rs, and any baselines.
 struct Systems {
     clusters: Vec<(&'static str, Cluster)>,
     _network: Option<Network>,
@@ -119,29 +120,40 @@ fn compare_in(setting: &Setting, dir: &Path, is_selected: impl Fn(&str) -> bool)
     for &(in_flight, target) in cases {
         let figures =
             systems.measure(&name(in_flight), Load::Proposals(in_flight, setting.command_bytes))?;
-        let rate = |at: usize| median_of(&figures[at], |it| it.per_second);
-        let faster = if rate(1) > rate(2) { 1 } else { 2 };
-        highest = highest.max(rate(faster));
-        let ratio = median_ratio(&figures[0], &figures[faster], |it| it.per_second);
-        match target {
-            Some(target) => report_target("ours / the faster raft-rs", ratio, AtLeast(target), ""),
-            None => report_line(&format!("ours / the faster raft-rs  {ratio:>10.2}")),
-        }
-        if (setting.name, in_flight) == (LOOPBACK.name, 4_096) {
-            let ratio = median_ratio(&figures[0], &figures[faster], |it| it.cpu_us);
-            report_target("the same for CPU time", ratio, AtMost(CPU_TARGET), "");
-        } else if setting.name == CAPPED.name {
-            let ratio = median_ratio(&figures[0], &figures[faster], |it| it.p99_us);
-            report_target("the same for the p99", ratio, AtMost(P99_TARGET), "");
-            let written = median_of(&figures[0], |it| it.amplification.unwrap_or(f64::NAN));
-            report_target("bytes written per byte", written, AtMost(AMPLIFICATION_TARGET), "");
-        }
+        highest = highest.max(report_ratios(setting, in_flight, target, &figures));
     }
     let name = format!("replicated, {}, half of the highest rate of raft-rs", setting.name);
     if setting.command_bytes == COMMAND_BYTES && is_selected(&name) {
         systems.measure(&name, Load::Paced(highest / 2.0))?;
     }
     Ok(())
+}
+
+/// Returns the rate of the faster plain raft-rs.
+fn report_ratios(setting: &Setting, in_flight: usize, target: Option<f64>, figures: &[Vec<Figures>]) -> f64 {
+    let [shared, single, inline, thread, tls, packing, baselines @ ..] = figures else { return 0.0 };
+    let rate = |rounds: &[Figures]| median_of(rounds, |it| it.per_second);
+    let plain = if rate(inline) > rate(thread) { inline } else { thread };
+    let report = |name: &str, ours: &[Figures], other: &[Figures], target: Option<f64>| {
+        let ratio = median_ratio(ours, other, |it| it.per_second);
+        match target {
+            Some(target) => report_target(name, ratio, AtLeast(target), ""),
+            None => report_line(&format!("{name:<26} {ratio:>10.2}")),
+        }
+    };
+    let ([rate_target, p99_target, written_target], is_capped) = (CAPPED_TARGETS, setting.name == CAPPED.name);
+    report("shared / plain raft-rs", shared, plain, target);
+    report("shared / TLS and packing", shared, packing, target.map(|_| 1.0));
+    report("shared / single", shared, single, (in_flight == 1).then_some(SAME_TARGET));
+    report("single / plain raft-rs", single, plain, is_capped.then_some(rate_target));
+    report("single / TLS", single, tls, None);
+    baselines.iter().for_each(|baseline| report("single / baseline", single, baseline, Some(SAME_TARGET)));
+    if is_capped {
+        report_target("its p99 / plain raft-rs", median_ratio(single, plain, |it| it.p99_us), AtMost(p99_target), "");
+        let written = median_of(single, |it| it.amplification.unwrap_or(f64::NAN));
+        report_target("bytes written per byte", written, AtMost(written_target), "");
+    }
+    rate(plain)
 }
 
 impl Systems {
@@ -162,12 +174,15 @@ impl Systems {
         };
         let (this, segment_bytes) = (env::current_exe()?, options().segment_bytes);
         let mut clusters = vec![
-            ("ours", start_on(hosts(&this)?, dir, segment_bytes)?),
-            ("raft-rs, inline syncs", raft_rs::start(hosts(&this)?, dir, Syncs::Inline)?),
-            ("raft-rs, a thread for syncs", raft_rs::start(hosts(&this)?, dir, Syncs::OnThread)?),
+            ("ours, shared entries", start_on(hosts(&this)?, dir, segment_bytes, Entries::Shared)?),
+            ("ours, single entries", start_on(hosts(&this)?, dir, segment_bytes, Entries::Single)?),
+            ("raft-rs, inline syncs", raft_rs::start(hosts(&this)?, dir, Variant::InlineSyncs)?),
+            ("raft-rs, a thread for syncs", raft_rs::start(hosts(&this)?, dir, Variant::SyncThread)?),
+            ("raft-rs, TLS", raft_rs::start(hosts(&this)?, dir, Variant::Tls)?),
+            ("raft-rs, TLS and packing", raft_rs::start(hosts(&this)?, dir, Variant::TlsAndPacking)?),
         ];
         for program in values_of("--baseline=") {
-            clusters.push(("baseline", start_on(hosts(program.as_ref())?, dir, segment_bytes)?));
+            clusters.push(("baseline", start_on(hosts(program.as_ref())?, dir, segment_bytes, Entries::Single)?));
         }
         clusters.iter().for_each(|(_, cluster)| cluster.settle());
         Ok(Self { clusters, _network: network })

@@ -23,7 +23,7 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 pub use self::{
-    holdfast::{newest_checkpoint, serve_if_requested, start, start_on},
+    holdfast::{Entries, newest_checkpoint, serve_if_requested, start, start_on},
     load::{Load, Node, serve, wait_for_checkpoints},
 };
 use crate::{

@@ -1,7 +1,7 @@
-//! Length-prefixed raft-rs messages over plain TCP, with one connection per direction.
+//! Length-prefixed raft-rs messages over TCP, with one connection per direction.
 
 use std::{
-    io::{BufReader, Read as _, Write as _},
+    io::{self, BufReader, Read, Write},
     net::{SocketAddr, TcpListener, TcpStream},
     sync::mpsc::SyncSender,
     thread,
@@ -12,16 +12,19 @@ use bytes::Bytes;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 
-use super::{Input, spawn};
+use super::{Input, spawn, tls::Configs};
+
+const READ_BYTES: usize = 64 << 10;
 
 pub(super) struct Network {
     peers: Vec<Peer>,
+    tls: Option<Configs>,
 }
 
 struct Peer {
     id: u64,
     address: SocketAddr,
-    stream: Option<TcpStream>,
+    stream: Option<Box<dyn Write + Send>>,
     /// The messages of one call, which share a write.
     buffer: Vec<u8>,
 }
@@ -32,20 +35,29 @@ impl Network {
         me: u64,
         addresses: &[SocketAddr],
         inputs: &SyncSender<Input>,
+        tls: Option<Configs>,
     ) -> Result<Self> {
         let (listener, inputs) =
             (TcpListener::bind(addresses[usize::try_from(me)? - 1])?, inputs.clone());
+        let server = tls.clone();
         spawn(move || {
             loop {
                 let (stream, inputs) = (listener.accept()?.0, inputs.clone());
+                let stream = Buffered(BufReader::with_capacity(READ_BYTES, stream));
                 // A connection ends when the benchmark ends its peer.
-                thread::spawn(move || receive(stream, &inputs));
+                match server.as_ref() {
+                    Some(tls) => {
+                        let stream = tls.accept(stream)?;
+                        thread::spawn(move || receive(stream, &inputs))
+                    }
+                    None => thread::spawn(move || receive(stream, &inputs)),
+                };
             }
         });
         let peers = (1..).zip(addresses).filter(|(id, _)| *id != me);
         let peers =
             peers.map(|(id, &address)| Peer { id, address, stream: None, buffer: Vec::new() });
-        Ok(Self { peers: peers.collect() })
+        Ok(Self { peers: peers.collect(), tls })
     }
 
     /// Messages for a peer that does not listen are lost, which Raft tolerates.
@@ -60,16 +72,37 @@ impl Network {
                 && let Ok(stream) = TcpStream::connect(peer.address)
             {
                 stream.set_nodelay(true)?;
-                peer.stream = Some(stream);
+                peer.stream = Some(match &self.tls {
+                    Some(tls) => Box::new(tls.connect(stream)?),
+                    None => Box::new(stream),
+                });
             }
-            peer.stream.take_if(|stream| stream.write_all(&peer.buffer).is_err());
+            peer.stream.take_if(|stream| stream.write_all(&peer.buffer).and_then(|()| stream.flush()).is_err());
         }
         Ok(())
     }
 }
 
-fn receive(stream: TcpStream, inputs: &SyncSender<Input>) -> Result<()> {
-    let mut stream = BufReader::with_capacity(64 << 10, stream);
+/// A socket whose reads are buffered, because rustls reads only 4 KiB at a time.
+struct Buffered(BufReader<TcpStream>);
+
+impl Read for Buffered {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
+    }
+}
+
+impl Write for Buffered {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.get_mut().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn receive(mut stream: impl Read, inputs: &SyncSender<Input>) -> Result<()> {
     loop {
         let mut length = [0; 4];
         stream.read_exact(&mut length)?;

@@ -10,13 +10,23 @@ use replicated_log::{
 
 use super::{Cluster, Host, Node, loopback_hosts, serve};
 
-/// The first argument of a node's process.
+/// The first argument of a node's process, without and with shared entries.
 const ROLE: &str = "holdfast-node";
+const SHARING_ROLE: &str = "holdfast-sharing-node";
+
+/// The entries of the measured log.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Entries {
+    /// Each command has its own.
+    Single,
+    /// Concurrent commands share one.
+    Shared,
+}
 
 #[derive(Clone, Debug, Default)]
-struct Sum(u64);
+struct Sum<const SHARES: bool>(u64);
 
-impl StateMachine for Sum {
+impl<const SHARES: bool> StateMachine for Sum<SHARES> {
     type Outcome = u64;
     type Event = ();
 
@@ -34,12 +44,16 @@ impl StateMachine for Sum {
         bytes.map(Self).map_err(|_other| CheckpointError::Malformed("not a sum".to_owned()))
     }
 
+    fn shares_entries(_level: u16) -> bool {
+        SHARES
+    }
+
     fn is_canonical(&self, _level: u16) -> bool {
         true
     }
 }
 
-impl Node for ReplicatedLog<Sum> {
+impl<const SHARES: bool> Node for ReplicatedLog<Sum<SHARES>> {
     fn is_leader(&self) -> bool {
         let status = self.status();
         status.role == Role::Leader && status.is_available
@@ -80,19 +94,25 @@ pub fn newest_checkpoint<S: StateMachine>(log: &ReplicatedLog<S>) -> u64 {
 pub fn start(nodes: usize, dir: &Path, segment_bytes: u64) -> Result<Cluster> {
     let mut hosts = loopback_hosts(&env::current_exe()?)?;
     hosts.truncate(nodes);
-    start_on(hosts, dir, segment_bytes)
+    start_on(hosts, dir, segment_bytes, Entries::Single)
 }
 
 /// Like [`start`], on the given hosts.
 ///
 /// # Errors
 /// A node fails.
-pub fn start_on(hosts: Vec<Host>, dir: &Path, segment_bytes: u64) -> Result<Cluster> {
+pub fn start_on(
+    hosts: Vec<Host>,
+    dir: &Path,
+    segment_bytes: u64,
+    entries: Entries,
+) -> Result<Cluster> {
     let dir = tempfile::tempdir_in(dir)?;
     let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
     let nodes: Vec<_> = (1..).zip(addresses.iter().map(String::as_str)).collect();
     create_cluster(dir.path().join("nodes"), &nodes)?;
-    Cluster::start(dir, hosts, &[ROLE, &segment_bytes.to_string()])
+    let role = if entries == Entries::Shared { SHARING_ROLE } else { ROLE };
+    Cluster::start(dir, hosts, &[role, &segment_bytes.to_string()])
 }
 
 /// In a process that [`start`] has started, runs the node and exits.
@@ -102,13 +122,17 @@ pub fn start_on(hosts: Vec<Host>, dir: &Path, segment_bytes: u64) -> Result<Clus
 #[expect(clippy::exit, reason = "the process has no other job")]
 pub fn serve_if_requested() -> Result<()> {
     if let [_, role, segment_bytes, _id, dir] = &env::args().collect::<Vec<_>>()[..]
-        && role == ROLE
+        && [ROLE, SHARING_ROLE].contains(&role.as_str())
     {
         let mut options = Options::new(dir);
         options.segment_bytes = segment_bytes.parse()?;
         // Only a smoke run has segments so small that this changes the default.
         options.checkpoint_bytes = options.checkpoint_bytes.min(options.segment_bytes);
-        serve(async { Ok(ReplicatedLog::open(options, Sum::default()).await?) })?;
+        if role == SHARING_ROLE {
+            serve(async { Ok(ReplicatedLog::open(options, Sum::<true>::default()).await?) })?;
+        } else {
+            serve(async { Ok(ReplicatedLog::open(options, Sum::<false>::default()).await?) })?;
+        }
         process::exit(0);
     }
     Ok(())
