@@ -23,14 +23,15 @@ use super::{
 };
 
 const SHARING_LEVEL: u16 = LEVEL_MIN + 1;
+const NEVER: u16 = u16::MAX;
 
-/// A list of all commands, with their indexes. `SHARES` is the version that has opted in.
+/// A list of all commands, with their indexes. It shares entries from the level `FROM`.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct List<const SHARES: bool>(Vec<(u64, Vec<u8>)>);
+struct List<const FROM: u16>(Vec<(u64, Vec<u8>)>);
 
-type Log = ReplicatedLog<List<true>>;
+type Log = ReplicatedLog<List<SHARING_LEVEL>>;
 
-impl<const SHARES: bool> StateMachine for List<SHARES> {
+impl<const FROM: u16> StateMachine for List<FROM> {
     /// The command's position.
     type Outcome = usize;
     type Event = ();
@@ -61,7 +62,7 @@ impl<const SHARES: bool> StateMachine for List<SHARES> {
     }
 
     fn shares_entries(level: u16) -> bool {
-        SHARES && level >= SHARING_LEVEL
+        level >= FROM
     }
 
     fn may_use_reserve(command: &[u8]) -> bool {
@@ -77,8 +78,8 @@ impl<const SHARES: bool> StateMachine for List<SHARES> {
 #[derive(Default)]
 struct Seen(Mutex<Vec<(u64, Vec<u8>)>>);
 
-impl Observer<List<true>> for Seen {
-    fn applied(&self, batch: Batch<'_, List<true>>) {
+impl Observer<List<SHARING_LEVEL>> for Seen {
+    fn applied(&self, batch: Batch<'_, List<SHARING_LEVEL>>) {
         let mut seen = self.0.lock().unwrap();
         assert!(
             seen.last().is_none_or(|it| it.0 < batch.entries[0].index),
@@ -105,8 +106,8 @@ async fn wait_until_sharing(log: &Log) {
     until("a read", async || log.read(Consistency::Linearizable).await.ok().map(drop)).await;
 }
 
-async fn propose_all<const SHARES: bool>(
-    log: &ReplicatedLog<List<SHARES>>,
+async fn propose_all<const FROM: u16>(
+    log: &ReplicatedLog<List<FROM>>,
     commands: &[Vec<u8>],
 ) -> Vec<Submitted<usize>> {
     // An election may refuse a batch, or leave its outcome unknown.
@@ -121,7 +122,7 @@ async fn propose_all<const SHARES: bool>(
     until("a whole batch", attempt).await
 }
 
-async fn list<const SHARES: bool>(log: &ReplicatedLog<List<SHARES>>) -> Vec<(u64, Vec<u8>)> {
+async fn list<const FROM: u16>(log: &ReplicatedLog<List<FROM>>) -> Vec<(u64, Vec<u8>)> {
     until("a read", async || Some(log.read(Consistency::Linearizable).await.ok()?.0.clone())).await
 }
 
@@ -139,7 +140,7 @@ async fn a_cluster_opts_in_by_a_rolling_upgrade_and_its_old_commands_stay_as_the
     let (_directory, directories, _) = cluster(3);
     let mut old = Vec::new();
     for directory in &directories {
-        old.push(ReplicatedLog::open(options(directory), List::<false>::default()).await.unwrap());
+        old.push(ReplicatedLog::open(options(directory), List::<NEVER>::default()).await.unwrap());
     }
     let lookalike = pack([&b"a"[..], b"b"].into_iter(), usize::MAX).unwrap().1.to_vec();
     assert_eq!(sizes(&propose_all(&old[0], &[lookalike.clone(), b"c".to_vec()]).await), [1, 1]);
@@ -210,13 +211,16 @@ async fn large_and_freeing_commands_go_alone_and_shared_ones_survive_a_replay_an
     let file = directory.path().join("backup");
     backup_directory(
         &directories[0],
-        List::<true>::default(),
+        List::<SHARING_LEVEL>::default(),
         std::fs::File::create(&file).unwrap(),
     )
     .unwrap();
-    let restored =
-        restore_cluster::<List<true>>(&file, directory.path().join("new"), &[(1, &free_address())])
-            .unwrap();
+    let restored = restore_cluster::<List<SHARING_LEVEL>>(
+        &file,
+        directory.path().join("new"),
+        &[(1, &free_address())],
+    )
+    .unwrap();
     for directory in [&directories[0], &restored[0]] {
         let log = open(directory).await;
         assert_eq!(list(&log).await, all);
@@ -225,6 +229,43 @@ async fn large_and_freeing_commands_go_alone_and_shared_ones_survive_a_replay_an
         let Stopped::Failed(error) = log.stopped().await else { panic!("the node goes on") };
         assert!(error.to_string().contains("command 2 of 2: a question"), "{error}");
     }
+}
+
+#[tokio::test]
+async fn a_version_that_would_read_the_log_differently_is_refused() {
+    async fn assert_refused<const FROM: u16>(directory: &Path, advice: &str) {
+        let mut options = options(directory);
+        options.level = SHARING_LEVEL + 1;
+        let opened = ReplicatedLog::open(options, List::<FROM>::default()).await.map(drop);
+        let saved = backup_directory(directory, List::<FROM>::default(), Vec::new()).map(drop);
+        for error in [opened.unwrap_err(), saved.unwrap_err()] {
+            assert!(error.to_string().contains(advice), "{error}");
+        }
+    }
+    let (_directory, directories, _) = cluster(1);
+    let directory = &directories[0];
+    let old = ReplicatedLog::open(options(directory), List::<NEVER>::default()).await.unwrap();
+    until("the level", async || (old.status().level == LEVEL_MIN).then_some(())).await;
+    propose_all(&old, &numbers(2)).await;
+    old.close().await;
+    assert_refused::<0>(directory, "only above that level").await;
+    assert_refused::<LEVEL_MIN>(directory, "only above that level").await;
+
+    let log = open(directory).await;
+    wait_until_sharing(&log).await;
+    assert_eq!(sizes(&propose_all(&log, &numbers(3)).await), [3]);
+    let all = list(&log).await;
+    log.close().await;
+    let advice = format!("must return `level >= {SHARING_LEVEL}`");
+    assert_refused::<NEVER>(directory, &advice).await;
+    assert_refused::<{ SHARING_LEVEL + 1 }>(directory, &advice).await;
+    assert_refused::<0>(directory, &advice).await;
+
+    // A damaged record is written again.
+    let record = directory.join("SHARING_LEVEL");
+    std::fs::write(&record, [0xff, 0]).unwrap();
+    assert_eq!(list(&open(directory).await).await, all);
+    assert_eq!(std::fs::read_to_string(record).unwrap(), format!("{SHARING_LEVEL}\n"));
 }
 
 #[tokio::test]
@@ -258,7 +299,7 @@ async fn a_proposer_that_is_dropped_or_forgotten_at_any_point_holds_up_no_other(
 #[test]
 fn the_test_kit_shares_indexes_and_refuses_live_commands() {
     let check = |level, command| {
-        testing::check_at_level(List::<true>::default(), level, ["a", command, "b", "c"])
+        testing::check_at_level(List::<SHARING_LEVEL>::default(), level, ["a", command, "b", "c"])
     };
     check(SHARING_LEVEL, "x").unwrap();
     check(LEVEL_MIN, "live").unwrap();

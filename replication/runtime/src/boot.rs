@@ -178,6 +178,12 @@ impl<S: StateMachine> Loaded<S> {
         VoterId { node: self.setup.node, store: StoreId(self.recovery.identity.store) }
     }
 
+    /// The highest feature level of the state and the log.
+    #[cfg(feature = "tokio")]
+    pub(crate) fn level(&self) -> u16 {
+        self.recovery.configs.iter().map(crate::start::level_of).fold(self.start.level(), u16::max)
+    }
+
     /// Restores the clock's state from the data directory.
     pub fn restore_clock(&self, clock: &Clock, watermarks: &Watermarks) {
         let reader = self.log.reader();

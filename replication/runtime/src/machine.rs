@@ -98,8 +98,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// Whether concurrent commands may share a log entry, and so an index and a time, at this feature level. That is
     /// much faster under load. Such a state has no [`live`](Self::live) commands.
     ///
-    /// If the program already has a cluster, raise `Options::level`, and return true only from that level on. The crate's
-    /// section [Shared entries](crate#shared-entries) has the rules.
+    /// If the program already has a cluster, raise `Options::level`, and return true only from that level on, in every
+    /// later version too. The crate's section [Shared entries](crate#shared-entries) has the rules.
     #[must_use]
     fn shares_entries(_level: u16) -> bool {
         false

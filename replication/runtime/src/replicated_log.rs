@@ -11,6 +11,7 @@ mod options;
 mod propose;
 mod read;
 mod restore;
+mod sharing_level;
 mod status;
 mod subscription;
 mod supervisor;
@@ -103,6 +104,10 @@ impl<S: StateMachine> ReplicatedLog<S> {
         let (setup, deployment, identity) =
             options.resolve(Arc::clone(&counters), S::IS_ON_DISK)?;
         let path = deployment.data_dir.clone();
+        if !identity::has_log(&path)? {
+            // The first data of a node, from a backup or a peer, can be at any level.
+            sharing_level::record::<S>(&path, setup.level).map_err(Error::of)?;
+        }
         let directory = Directory {
             path: path.clone(),
             restored_level: setup.restored_level,

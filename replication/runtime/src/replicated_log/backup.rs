@@ -172,6 +172,7 @@ fn backup_stopped<S: StateMachine>(
     require(end.check_load(&log.store.archive).map(warn_of_encoding))?;
     let committed = peer_watermarks::read_stopped(directory).committed.index.max(end.at.index);
     let damaged_from = apply_rest(&log, &mut end).map_err(Error::of)?;
+    super::sharing_level::check::<S>(directory, end.level()).map_err(Error::of)?;
     require(compare_reloaded(&end.state, end.level(), &Scratch::default(), |_| true))?;
     let (live, mut lost) = (end.state.live(), Vec::new());
     let mut indexes = live.range(0, end.at.index.0);

@@ -329,7 +329,7 @@ pub(super) fn is_unused(directory: &Path) -> Result<bool, FileError> {
     path.try_exists().map_err(FileError::io("read", &path))
 }
 
-fn has_log(directory: &Path) -> Result<bool, Error> {
+pub(super) fn has_log(directory: &Path) -> Result<bool, Error> {
     let real = RealIo::new(directory).map_err(FileError::io("open", directory));
     let io: Arc<dyn Io> = Arc::new(real.map_err(Error::of)?);
     Log::exists(&io).map_err(Error::of)

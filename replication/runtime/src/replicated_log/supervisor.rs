@@ -7,7 +7,7 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
 };
 
-use super::{Error, Internals, Launch};
+use super::{Error, Internals, Launch, sharing_level};
 use crate::{
     Observer, StateMachine,
     datadir::fork_marker::{self, ForkMarker},
@@ -117,7 +117,14 @@ impl<S: StateMachine> Supervisor<S> {
         let opened = Opened::new(Arc::clone(setup), deployment.clone())?;
         let archive = opened.disk.archive()?;
         prepare(&opened.disk, &archive)?;
-        opened.load(archive, initial.clone(), Arc::clone(clock))
+        let booted = opened.load(archive, initial.clone(), Arc::clone(clock))?;
+        // The core refuses data above this version's level, with the better advice.
+        let (directory, level) = (&deployment.data_dir, booted.loaded.level());
+        if level <= setup.level {
+            sharing_level::check::<S>(directory, level)?;
+            sharing_level::record::<S>(directory, setup.level)?;
+        }
+        Ok(booted)
     }
 
     fn report(&self, stage: Stage<S>) {
