@@ -73,6 +73,7 @@ pub struct SetOffsite {
     /// The revision that it replaces. Any other is refused with `offsite_changed`.
     pub revision: u64,
     /// The new setting; null to turn backups off.
+    #[serde(default, deserialize_with = "crate::json::optional_object")]
     pub setting: Option<OffsiteSetting>,
 }
 

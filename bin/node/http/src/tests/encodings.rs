@@ -177,6 +177,13 @@ fn array_is_not_accepted_as_push_keys() {
     );
 }
 
+#[test]
+fn array_is_not_accepted_as_offsite_setting() {
+    let parser = PARSERS.iter().find(|parser| parser.name == "SetOffsite").unwrap();
+    let refusal = parser.parse(br#"{"revision": 0, "setting": []}"#).unwrap_err();
+    assert!(refusal.contains("an object with named fields"), "{refusal}");
+}
+
 /// A client that sent values without field names would be misread once a field is added.
 #[test]
 fn array_is_not_accepted_as_an_object() {
@@ -210,7 +217,12 @@ fn request_objects_are_not_nested() {
                 let referred = referred.split('"').next().unwrap();
                 let is_wrapped = matches!(
                     referred,
-                    "PushKeys" | "ImportStep" | "StepOrigin" | "ImportedProfile" | "Claimant"
+                    "PushKeys"
+                        | "ImportStep"
+                        | "StepOrigin"
+                        | "ImportedProfile"
+                        | "Claimant"
+                        | "OffsiteSetting"
                 );
                 assert!(
                     is_wrapped || schemas[referred]["properties"].is_null(),
