@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{Read as _, Write as _},
+    path::Path,
     process::Command,
     sync::{
         Arc,
@@ -24,7 +25,7 @@ use tests::{
 };
 
 use super::{Laptop, client, three_laptops};
-use crate::PROGRAMS;
+use crate::{PROGRAMS, secret_search::files_in};
 
 const SECRETS: &str = "--credentials-file credentials --key-file key";
 
@@ -65,6 +66,15 @@ async fn finds(owner: &Client, codes: &[&str]) {
     .await;
 }
 
+fn assert_absent(texts: &[&str], dir: &Path) {
+    for path in files_in(dir) {
+        // A running node may have removed the file.
+        let bytes = fs::read(&path).unwrap_or_default();
+        let contents = String::from_utf8_lossy(&bytes);
+        assert!(!texts.iter().any(|it| contents.contains(it)), "{}", path.display());
+    }
+}
+
 fn data_keys(s3: &S3) -> Vec<String> {
     s3.keys().into_iter().filter(|it| it.contains("/data/")).collect()
 }
@@ -98,12 +108,8 @@ async fn the_team_survives_a_failover_during_an_upload_and_then_the_loss_of_ever
     let history = full_history(&owner, &general()).await;
     let key = fs::read_to_string(laptops[operator].home.path().join("key")).unwrap();
     let secrets = ["confidential", "test/secret+1", key.lines().last().unwrap()];
-    let mut search = Command::new("grep");
-    search.arg("-rqF").args(secrets.iter().flat_map(|it| ["-e", it])).arg(s3.dir());
-    assert_eq!(search.status().unwrap().code(), Some(1));
-    let mut search = Command::new("grep");
-    search.args(["-rqF", "-e", secrets[1], "-e", secrets[2]]).arg(laptops[operator].file(""));
-    assert_eq!(search.status().unwrap().code(), Some(1));
+    assert_absent(&secrets, s3.dir());
+    assert_absent(&secrets[1..], &laptops[operator].file(""));
 
     let mut new = Laptop::new().with_secrets(Some(&laptops[operator]));
     let seal_key = fs::read(laptops[operator].file("seal.key")).unwrap();
