@@ -1,4 +1,4 @@
-// A node dies while chat goes on: the owner's banner names it and the command, in each language.
+// A node dies while chat goes on: the owner's banner names it in each language, and leads to the steps.
 
 import { inspect } from "../stage/screen.mjs";
 
@@ -10,9 +10,8 @@ export async function play(stage) {
   for (const [language, text] of [["en", "Node 3 is down"], ["de", "Knoten 3 ist ausgefallen"]]) {
     await ann.page.evaluate((code) => localStorage.setItem("holdfast-language", code), language);
     await ann.page.reload();
-    await ann.at("banner").getByText("invite HOST --replace").waitFor();
     await ann.at("banner").getByText(text).click();
-    await ann.at("remarks").getByText(/if its host is lost/).waitFor();
+    await ann.at("remarks").getByText(/If the host of node 3 is lost, .*chatctl cluster replace 3/).waitFor();
     await ann.at("remarks").locator('a[href$="/help/findings/node_down"]').waitFor();
     await inspect(ann, `dead-node-${language}`);
   }
