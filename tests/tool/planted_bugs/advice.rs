@@ -26,6 +26,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "keeping a removed host from taking the place of a replaced one",
         caught: Obedient("3", "SuccessorLost"),
         changes: &[
+            (NODE, "member.id).chain(«self.joiners.iter()».copied())", "[].iter()"),
             (NODE, "taken().chain(«self.highest_node_id»)", "None"),
             (NODE, "if args.replace && «status.joiners.contains(&member.id)» => refuse", "false"),
             (ADVICE, ".or(«When::FormerHostRuns(id)»,", "When::Lasts"),
