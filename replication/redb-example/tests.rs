@@ -99,8 +99,10 @@ fn a_restart_after_a_kill_does_not_read_the_whole_database() {
 fn the_state_machine_passes_the_test_kit() {
     let once = format!("once {} 1 add sum 2", testing::time_us(0));
     let commands = ["session", &once, &once, "put  ", "put key a b", "add key 1", "nonsense"];
-    let store = testing::check(Store::new(), commands).unwrap();
-    assert_eq!([b"sum", b"key"].map(|key| store.get(key).unwrap()), ["2", "a b"]);
+    let sharing = testing::check_at_level(Store::new(), store::options("").level, commands);
+    for store in [testing::check(Store::new(), commands).unwrap(), sharing.unwrap()] {
+        assert_eq!([b"sum", b"key"].map(|key| store.get(key).unwrap()), ["2", "a b"]);
+    }
 }
 
 #[test]
