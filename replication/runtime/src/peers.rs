@@ -169,8 +169,8 @@ struct PeerRecord {
     hash_samples: VecDeque<(u64, u64)>,
     /// The result of probing its client port since the link went down.
     probed: Option<Cause>,
-    /// Its last message said that its disk is an older copy.
-    is_rolled_back: bool,
+    /// The entry that its disk has lost by being an older copy, until it reports that entry again.
+    rolled_back: Option<Index>,
     /// The clock of its host at its last report.
     host_us: Option<u64>,
 }
@@ -248,7 +248,7 @@ impl Reports {
                 rolled_back: self
                     .nodes()
                     .iter()
-                    .filter(|(_, it)| it.is_rolled_back)
+                    .filter(|(_, it)| it.rolled_back.is_some())
                     .map(|(node, _)| node.0)
                     .collect(),
                 ..ReportExtension::default()
@@ -299,14 +299,14 @@ impl Reports {
     /// Records a lost link. The peer counts as unreachable until it reports again.
     pub fn lost(&self, node: NodeId) {
         if let Some(record) = self.nodes().get_mut(&node) {
-            let PeerRecord { last, known, is_rolled_back, .. } = *record;
-            *record = PeerRecord { last, known, is_rolled_back, ..PeerRecord::default() };
+            let PeerRecord { last, known, rolled_back, .. } = *record;
+            *record = PeerRecord { last, known, rolled_back, ..PeerRecord::default() };
         }
     }
 
     /// Records that a peer has found its disk to be an older copy. If it stops for that, the disk counts as lost.
-    pub fn rolled_back(&self, node: NodeId) {
-        self.nodes().entry(node).or_default().is_rolled_back = true;
+    pub fn rolled_back(&self, node: NodeId, held: Index) {
+        self.nodes().entry(node).or_default().rolled_back = Some(held);
     }
 
     /// Stores a peer's report and returns its volatile values. An undecodable report is ignored, since it may come
@@ -321,7 +321,9 @@ impl Reports {
                 record.hash_samples.pop_front();
             }
         }
-        (record.known, record.is_rolled_back) = (Some(LastKnown::of(&report)), false);
+        record.known = Some(LastKnown::of(&report));
+        // A node that stops for its rollback can still send reports until then.
+        record.rolled_back.take_if(|held| report.durable >= held.0);
         let now = self.clock.monotonic();
         (record.report, record.last) = (Some((report, now)), Some(now));
         record.host_us = volatile.host_us;

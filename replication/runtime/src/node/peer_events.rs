@@ -85,9 +85,8 @@ impl<H: Host> Node<H> {
         }
         self.has_leader_contact |= self.view.leader == Some(from.node);
         log_rollback(from.node, &message);
-        // Only a sole voter stops for that, and this node may not have seen a pair's last change.
-        if matches!(message, Message::RolledBack { .. }) && self.view.config.voters.len() <= 2 {
-            self.shared.reports.rolled_back(from.node);
+        if let Message::RolledBack { held } = message {
+            self.shared.reports.rolled_back(from.node, held.index);
         }
         self.commit_notifier.on_message(from, &message);
         if message.is_forward() {

@@ -237,3 +237,15 @@ impl Report {
         self.with_storage(space, HistoryActivity::default())
     }
 }
+
+#[test]
+fn a_rollback_is_remembered_until_the_lost_entry_is_back() {
+    let reports = testkit::reports();
+    reports.rolled_back(NodeId(2), Index(300));
+    for (durable, is_remembered) in [(299, true), (300, false)] {
+        let bytes = Report { durable, ..report() }.encode(VolatileStats::default());
+        reports.on_report(NodeId(2), &bytes).unwrap();
+        reports.lost(NodeId(2));
+        assert_eq!(reports.nodes()[&NodeId(2)].rolled_back.is_some(), is_remembered);
+    }
+}

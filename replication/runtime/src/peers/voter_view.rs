@@ -238,7 +238,9 @@ impl Reports {
             let record = nodes.get(&NodeId(node));
             if record.is_none_or(|it| it.voter.is_none()) {
                 let witnesses = reported(nodes, |it| it.extension.rolled_back.contains(&node));
-                return (!witnesses.is_empty()).then(|| self.ms_since_report(nodes, node));
+                // Only a sole voter stops for that, and no other node need have seen a pair's last change.
+                let has_stopped = !witnesses.is_empty() && voting.voters.len() <= 2;
+                return has_stopped.then(|| self.ms_since_report(nodes, node));
             }
             let record = record?;
             let is_other_store =
