@@ -51,6 +51,8 @@ pub enum Setting {
     EmailText(bool),
     /// The conversations whose links get previews.
     LinkPreviews(PreviewScope),
+    /// Let web clients keep recent messages on their devices.
+    DeviceSnapshots(bool),
 }
 
 impl Setting {
@@ -64,6 +66,7 @@ impl Setting {
             Self::UndoWithin { .. } => LEVEL_15,
             Self::Email(_) | Self::EmailText(_) => LEVEL_15,
             Self::LinkPreviews(_) => limits::LEVEL_16,
+            Self::DeviceSnapshots(_) => limits::LEVEL_18,
         }
     }
 }
@@ -85,6 +88,23 @@ pub struct Settings {
     pub email_paused: bool,
     /// Whether e-mail notifications include message text.
     pub email_text: bool,
+    /// Whether web clients must keep no messages on their devices.
+    pub forbids_device_snapshots: bool,
+}
+
+impl Settings {
+    /// The on/off settings, in the frozen order of their numbers in a checkpoint.
+    const fn switches(&mut self) -> [&mut bool; 7] {
+        [
+            &mut self.push,
+            &mut self.push_text,
+            &mut self.require_second_factor,
+            &mut self.sso_only,
+            &mut self.email_paused,
+            &mut self.email_text,
+            &mut self.forbids_device_snapshots,
+        ]
+    }
 }
 
 impl State {
@@ -136,6 +156,10 @@ impl State {
             Setting::LinkPreviews(scope) => {
                 self.check_permission(by, Permission::SetPush)?;
                 self.set_preview_scope(scope);
+            }
+            Setting::DeviceSnapshots(is_on) => {
+                self.check_permission(by, Permission::SetErasureDeadline)?;
+                self.settings.forbids_device_snapshots = !is_on;
             }
             Setting::RequireSecondFactor(is_on) => self.require_second_factor(by, is_on)?,
             Setting::SsoOnly(is_on) => {
@@ -202,32 +226,11 @@ pub(crate) const SWITCHES: Section = Section {
     tag: 44,
     name: "switches",
     items: |state| {
-        let Settings {
-            push,
-            push_text,
-            require_second_factor,
-            sso_only,
-            email_paused,
-            email_text,
-            ..
-        } = state.settings;
-        let switches = [push, push_text, require_second_factor, sso_only, email_paused, email_text];
+        let switches = state.settings().switches().map(|is_on| *is_on);
         all((0_u8..).zip(switches).filter_map(|(number, is_on)| is_on.then_some(number)))
     },
     load: |state, bytes| {
-        let Settings {
-            push,
-            push_text,
-            require_second_factor,
-            sso_only,
-            email_paused,
-            email_text,
-            ..
-        } = &mut state.settings;
-        let mut switches =
-            [push, push_text, require_second_factor, sso_only, email_paused, email_text]
-                .into_iter();
-        *switches.nth(item::<u8>(bytes)?.into())? = true;
+        *state.settings.switches().into_iter().nth(item::<u8>(bytes)?.into())? = true;
         Some(())
     },
     check: |_, _| {},

@@ -12,7 +12,7 @@ use crate::{
         class::{Class, GUEST, TOKEN},
     },
     id::{AccountId, FileId, MessageId},
-    limits::{LEVEL_5, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
+    limits::{LEVEL_5, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -134,6 +134,11 @@ pub enum MessageAction {
     /// Send a message that an AI assistant wrote. It never gets a link preview, and its mentions of user groups and
     /// of everyone are ignored. A reply appears only in its thread.
     PostAsAssistant(Posting),
+    /// Mark a reply and all later ones as unread in their thread, and follow it.
+    UnreadInThread {
+        /// The reply, or the root for all replies.
+        message: MessageId,
+    },
 }
 
 impl MessageAction {
@@ -155,6 +160,7 @@ impl MessageAction {
             Self::EditWithBlocks { .. } => Class(LEVEL_16, TOKEN),
             Self::SetClosed { .. } => Class(LEVEL_17, TOKEN | GUEST),
             Self::PostAsAssistant(_) => Class(LEVEL_17, TOKEN),
+            Self::UnreadInThread { .. } => Class(LEVEL_18, TOKEN | GUEST),
         }
     }
 
@@ -239,6 +245,9 @@ impl State {
             }
             MessageAction::MarkThread { message, upto } => {
                 self.mark_thread(entry, account, *message, *upto)
+            }
+            MessageAction::UnreadInThread { message } => {
+                self.mark_thread_unread(entry, account, *message)
             }
             MessageAction::SetClosed { to, closed } => self.set_closed(entry, account, to, *closed),
             MessageAction::MarkAll => Ok(self.mark_all(entry, account)),

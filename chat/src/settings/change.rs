@@ -41,7 +41,7 @@ pub enum SettingChange {
 }
 
 impl SettingChange {
-    /// Whether it is one of the owner's policies for signing in, push and e-mail. Saving a policy's current value has
+    /// Whether it is one of the owner's policies for signing in, push, e-mail and devices. Saving a policy's current value has
     /// no effect, and is not audited.
     #[must_use]
     pub fn is_policy(&self) -> bool {
@@ -92,6 +92,7 @@ impl Setting {
             Self::SsoOnly(is_on) => Some((is_on, current.sso_only)),
             Self::Email(is_on) => Some((is_on, !current.email_paused)),
             Self::EmailText(is_on) => Some((is_on, current.email_text)),
+            Self::DeviceSnapshots(is_on) => Some((is_on, !current.forbids_device_snapshots)),
             Self::KeepForever
             | Self::KeepFor { .. }
             | Self::UndoWithin { .. }

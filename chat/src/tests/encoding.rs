@@ -300,6 +300,16 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(acts_of_level_17())
         .chain([("node_id", Body::System(SystemAction::NodeId(300)))])
         .chain(offsite_steps())
+        .chain(acts_of_level_18())
+}
+
+fn acts_of_level_18() -> [(&'static str, Body); 2] {
+    let unread = MessageAction::UnreadInThread { message: MessageId(70_000) };
+    let snapshots = TeamAction::Set(Setting::DeviceSnapshots(false));
+    [("unread_in_thread", Action::Message(unread)), ("device_snapshots", Action::Team(snapshots))]
+        .map(|(name, action)| {
+            (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
+        })
 }
 
 fn offsite_steps() -> [(&'static str, Body); 4] {

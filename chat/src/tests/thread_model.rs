@@ -9,11 +9,11 @@ use proptest::prelude::*;
 
 use crate::{
     Action, MessageAction, MessageId, Posting, ThreadFilter, Window,
-    limits::{PAGE_MAX, REPLIERS_MAX},
+    limits::{LEVEL_9, LEVEL_18, PAGE_MAX, REPLIERS_MAX},
     tests::{
         access_kit::{assert_round_trip, leave, message_id, must},
         kit::{World, join, target},
-        threads::{PEOPLE, ops, posting},
+        threads::{PEOPLE, ops_at, posting},
     },
 };
 
@@ -26,6 +26,7 @@ enum Step {
     Delete(u64),
     Follow(u64, bool),
     MarkThread(u64, u64),
+    Unread(u64),
     Mark(u64),
     MarkAll,
     Leave,
@@ -65,6 +66,7 @@ fn step() -> impl Strategy<Value = Step> {
         10 => (0..200_u64).prop_map(Step::Delete),
         3 => (message(), any::<bool>()).prop_map(|(at, following)| Step::Follow(at, following)),
         2 => (message(), 0..90_u64).prop_map(|(at, upto)| Step::MarkThread(at, upto)),
+        2 => (0..200_u64).prop_map(Step::Unread),
         2 => (0..90_u64).prop_map(Step::Mark),
         1 => Just(Step::MarkAll),
         1 => Just(Step::Leave),
@@ -133,6 +135,16 @@ impl Model {
                 let (message, root) = self.select(number);
                 self.mark_thread(actor, root, upto);
                 Action::Message(MessageAction::MarkThread { message, upto })
+            }
+            Step::Unread(number) => {
+                let (message, root) = self.select(number);
+                if world.state.level < LEVEL_18 || self.at(self.thread_end(root)).deleted {
+                    return;
+                }
+                let before = (number % self.last_seq()).max(root);
+                let marker = self.follows.entry((actor, root)).or_insert(before);
+                *marker = before.min(*marker);
+                Action::Message(MessageAction::UnreadInThread { message })
             }
             Step::Mark(upto) => {
                 self.members.insert(actor, upto.min(self.last_seq()).max(self.members[actor]));
@@ -315,8 +327,9 @@ proptest! {
     fn threads_agree_with_the_model(
         steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), step()), 1..250),
         pages in prop::collection::vec((0..150_u64, 1..9_usize), 6),
+        level in prop::sample::select(&[LEVEL_9, LEVEL_18][..]),
     ) {
-        let mut world = ops();
+        let mut world = ops_at(level);
         let mut model = Model { members: PEOPLE.map(|person| (person, 0)).into(), ..Model::default() };
         model.send(&mut world, PEOPLE[0], None, None, false);
         for part in steps.chunks(50) {

@@ -21,7 +21,7 @@ use crate::{
 pub(super) const PEOPLE: [&str; 4] = ["mia", "max", "adam", "olga"];
 
 /// A team in which [`PEOPLE`] are in `#ops`, at the given feature level.
-fn ops_at(level: u16) -> World {
+pub(super) fn ops_at(level: u16) -> World {
     let mut world = new_team();
     raise(&mut world.state, level);
     must(&mut world, PEOPLE[0], create("ops"));

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An account follows threads only in conversations that it is a member of, and at most [`FOLLOWS_MAX`].
-//! - A thread's marker never moves back.
+//! - A thread's marker moves back only when its follower marks a reply as unread, and never before the root.
 //! - A reply changes the state only of the accounts that it makes follow, however many followers the thread has.
 
 use alloc::{string::String, vec::Vec};
@@ -130,11 +130,7 @@ impl State {
     ) -> ExecResult {
         let thread = self.find_thread(account, message)?;
         let is_changed = if following {
-            // Replies that are imported later would count as unread.
-            self.conversation_known(thread.0).check_unlocked()?;
-            if self.is_thread_empty(thread) {
-                return Err(Rejection::MessageDeleted);
-            }
+            self.check_followable(thread)?;
             self.begin_follow(account, thread, self.thread_last_seq(thread))
         } else {
             self.account_known_mut(account).follows.remove(&thread).is_some()
@@ -154,6 +150,32 @@ impl State {
         let upto = upto.min(self.thread_last_seq(thread));
         let is_changed = self.advance_thread_marker(account, thread, upto);
         Ok(thread_changed(entry, account, thread, is_changed))
+    }
+
+    /// Follows the thread of `message`, and moves its marker back to before that message.
+    pub(crate) fn mark_thread_unread(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        message: MessageId,
+    ) -> ExecResult {
+        let (_, post) = self.find(account, message).ok_or(Rejection::NoSuchMessage)?;
+        let thread = self.find_thread(account, message)?;
+        self.check_followable(thread)?;
+        let upto = (post.seq - 1).max(thread.1);
+        let mut is_changed = self.begin_follow(account, thread, upto);
+        let follow = self.account_known_mut(account).follows.get_mut(&thread);
+        if let Some(follow) = follow.filter(|follow| follow.read_upto > upto) {
+            follow.read_upto = upto;
+            is_changed = true;
+        }
+        Ok(thread_changed(entry, account, thread, is_changed))
+    }
+
+    fn check_followable(&self, thread: ThreadKey) -> Result<(), Rejection> {
+        // Replies that are imported later would count as unread.
+        self.conversation_known(thread.0).check_unlocked()?;
+        if self.is_thread_empty(thread) { Err(Rejection::MessageDeleted) } else { Ok(()) }
     }
 
     /// Marks all followed threads as read. Returns whether a marker moved.

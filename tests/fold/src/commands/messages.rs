@@ -24,6 +24,7 @@ recipes!(ACTIONS: MessageAction, |d|
     4 => PostInThread { posting: Posting { reply_to: Some(d.message()), ..d.posting() }, files: d.files() },
     2 => Follow { message: d.message(), following: !d.one_in(4) },
     1 => MarkThread { message: d.message(), upto: d.about(d.seq()) },
+    1 => UnreadInThread { message: d.message() },
     1 => MarkAll {},
     3 => PostAsAssistant(d.posting()),
     2 => SetClosed { to: d.target(), closed: !d.one_in(4) },

@@ -100,6 +100,7 @@ recipes!(SETTINGS: Setting, |d|
     1 => Email(!d.one_in(4)),
     1 => EmailText(d.one_in(2)),
     1 => LinkPreviews(d.one_of([PreviewScope::Off, PreviewScope::Public, PreviewScope::All])),
+    1 => DeviceSnapshots(d.one_in(2)),
     1 => PushText(d.one_in(2)),
     2 => RequireSecondFactor(d.one_in(8)),
     2 => SsoOnly(d.one_in(8)),
