@@ -17,6 +17,7 @@ mod acceptor;
 mod address_limit;
 mod api;
 mod auth;
+mod compression;
 mod cookie;
 mod error;
 mod forwarded;
@@ -324,6 +325,7 @@ fn router(api: Api) -> Router {
         .with_state(api.clone());
     let routes = admitted
         .layer(Extension(ws::SocketRoutes::new(socket_routes)))
+        .layer(from_fn(compression::middleware))
         .layer(from_fn_with_state(api.clone(), origin::guard))
         .layer(from_fn_with_state(api.clone(), forwarded::guard))
         .layer(from_fn_with_state(api.clone(), record_metrics))

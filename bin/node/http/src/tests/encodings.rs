@@ -6,7 +6,10 @@ use reqwest::{Method, StatusCode, header};
 use serde_json::{Value, json};
 
 use super::{
-    super::parsers::{PARSERS, RequestPart},
+    super::{
+        compression::BYTES_MIN,
+        parsers::{PARSERS, RequestPart},
+    },
     fresh_key,
     harness::{Node, PASSWORD, TestResponse, recv_until_close, send_frame, two_users},
 };
@@ -301,4 +304,36 @@ async fn compressed_body_is_rejected_with_accept_encoding() {
         assert_eq!(response.header("accept-encoding"), "identity");
     }
     assert_eq!(send(Some("Identity"), &json).await.status, StatusCode::CREATED);
+}
+
+#[tokio::test]
+async fn long_lists_are_compressed_and_other_responses_are_not() {
+    let node = Node::at_newest_level();
+    let (ann, _) = two_users(&node).await;
+    let get = async |path: &str, codings: &str| {
+        let request = node.request(Method::GET, path).bearer_auth(&ann);
+        let response = request.header("accept-encoding", codings).send().await.unwrap();
+        let is_compressed = response.headers().contains_key("content-encoding");
+        (is_compressed, response.bytes().await.unwrap())
+    };
+    let (list, limit) = ("/v1/direct/bob/messages", usize::try_from(BYTES_MIN).unwrap());
+    let id = node.send(&ann, "@bob", "a").await;
+    let edit = async |length: usize| {
+        node.write(&ann, &format!("PATCH /v1/messages/{id}"), json!({"text": "b".repeat(length)}))
+            .await
+    };
+    edit(1).await;
+    let rest = limit - get(list, "gzip").await.1.len();
+    edit(rest).await;
+    assert!(!get(list, "gzip").await.0, "one byte below the limit");
+
+    edit(rest + 1).await;
+    let ((is_compressed, compressed), (_, plain)) =
+        (get(list, "br, gzip").await, get(list, "gzip;q=0").await);
+    assert!(is_compressed && plain.len() == limit);
+    let decoded = std::io::read_to_string(flate2::read::GzDecoder::new(&compressed[..])).unwrap();
+    assert_eq!(decoded.as_bytes(), plain);
+
+    edit(2 * limit).await;
+    assert!(!get(&format!("/v1/messages/{id}"), "gzip").await.0);
 }

@@ -1,12 +1,10 @@
 //! Compresses the web client's HTML. Its short head differs between clusters, so it is stored uncompressed, in front of
 //! the rest, which `build.rs` has compressed.
 
-use axum::{
-    body::Bytes,
-    http::{HeaderMap, header},
-};
+use axum::{body::Bytes, http::HeaderMap};
 
 use super::REST;
+use crate::compression::accepts;
 
 const REST_BROTLI: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rest.br"));
 const REST_DEFLATED: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rest.deflate"));
@@ -18,16 +16,6 @@ type Coding = (&'static str, fn(&str) -> Bytes);
 pub(super) fn choose(request_headers: &HeaderMap) -> Option<Coding> {
     let codings: [Coding; 2] = [("br", brotli), ("gzip", gzip)];
     codings.into_iter().find(|(name, _)| accepts(request_headers, name))
-}
-
-fn accepts(request_headers: &HeaderMap, wanted: &str) -> bool {
-    let all =
-        request_headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|all| all.to_str().ok());
-    all.flat_map(|all| all.split(',')).any(|coding| {
-        let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
-        let quality = quality.trim().strip_prefix("q=").and_then(|quality| quality.parse().ok());
-        name.trim().eq_ignore_ascii_case(wanted) && quality.is_none_or(|quality: f32| quality > 0.0)
-    })
 }
 
 /// Returns the HTML as gzip (RFC 1952).

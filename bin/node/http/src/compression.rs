@@ -1,0 +1,70 @@
+//! Compresses the lists that a web client loads at every start.
+//!
+//! The size of a compressed response tells an eavesdropper something about its content. Only the listed routes are
+//! compressed, and none of them returns a token or a key.
+
+use std::io::{self, Write as _};
+
+use axum::{
+    body::{Body, HttpBody as _, to_bytes},
+    extract::{MatchedPath, Request},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use flate2::{Compression, write::GzEncoder};
+
+const ROUTES: &[&str] = &[
+    "/v1/channels",
+    "/v1/channels/{name}/members",
+    "/v1/channels/{name}/messages",
+    "/v1/conversations",
+    "/v1/direct/{user}/messages",
+    "/v1/threads",
+    "/v1/users",
+];
+/// A smaller body fits into one packet anyway.
+pub(crate) const BYTES_MIN: u64 = 1_024;
+
+pub(crate) async fn middleware(request: Request, next: Next) -> Response {
+    let path = request.extensions().get::<MatchedPath>();
+    if request.method() != Method::GET || !path.is_some_and(|it| ROUTES.contains(&it.as_str())) {
+        return next.run(request).await;
+    }
+    let is_accepted = accepts(request.headers(), "gzip");
+    let mut response = next.run(request).await;
+    response.headers_mut().append(header::VARY, HeaderValue::from_static("accept-encoding"));
+    if !is_accepted || response.body().size_hint().exact().is_none_or(|bytes| bytes < BYTES_MIN) {
+        return response;
+    }
+    let (mut parts, body) = response.into_parts();
+    let Ok(compressed) = gzip(body).await else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    parts.headers.remove(header::CONTENT_LENGTH);
+    parts.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    Response::from_parts(parts, compressed.into())
+}
+
+/// Fails only while the runtime shuts down, because the body is in memory.
+async fn gzip(body: Body) -> io::Result<Vec<u8>> {
+    let plain = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?;
+    // A page of long messages takes tens of milliseconds.
+    tokio::task::spawn_blocking(move || {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::new(3));
+        encoder.write_all(&plain)?;
+        encoder.finish()
+    })
+    .await?
+}
+
+/// Whether a request's `Accept-Encoding` allows a coding.
+pub(crate) fn accepts(request_headers: &HeaderMap, wanted: &str) -> bool {
+    let all =
+        request_headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|all| all.to_str().ok());
+    all.flat_map(|all| all.split(',')).any(|coding| {
+        let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
+        let quality = quality.trim().strip_prefix("q=").and_then(|quality| quality.parse().ok());
+        name.trim().eq_ignore_ascii_case(wanted) && quality.is_none_or(|quality: f32| quality > 0.0)
+    })
+}
