@@ -94,6 +94,9 @@ async fn threads_survive_a_failover_a_restart_and_a_restore() {
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     let root = start_thread(&cli);
     cli.stdout("ann", &["thread", "read", &root]);
+    cli.stdout("ann", &["thread", "unread", &root]);
+    assert!(cli.stdout("ann", &["threads", "--unread"]).contains(&root));
+    cli.stdout("ann", &["thread", "read", &root]);
     let key = Uuid::now_v7().to_string();
     let reply =
         ["send", "#ops", "@ann two", "--reply-to", &root, "--thread-only", "--request-id", &key];

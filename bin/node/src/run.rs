@@ -322,6 +322,7 @@ async fn start_service(
         clock,
         admission: join::admission(config),
         cluster_name: config.cluster.name.clone(),
+        cluster_id: genesis.cluster.0,
         public: config.cluster.public.as_ref().map(ClientUrl::origin),
         client_urls: config.forwarded_client_urls(),
         draining,

@@ -89,6 +89,9 @@ pub struct TeamSettings {
     /// The URL pattern for calls; empty if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call_url: Option<String>,
+    /// Whether web clients may keep recent messages on their devices. Older nodes omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device_snapshots: Option<bool>,
 }
 
 impl Client {

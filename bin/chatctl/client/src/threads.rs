@@ -126,4 +126,15 @@ impl Client {
         self.write(Method::POST, vec!["threads", &id, "read"], body, IdempotencyKey::Fresh).await?;
         Ok(())
     }
+
+    /// Marks a reply and all later ones as unread in their thread, and follows it.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn mark_thread_unread(&self, id: u64) -> Result<(), ClientError> {
+        let id = id.to_string();
+        self.write(Method::POST, vec!["threads", &id, "unread"], None, IdempotencyKey::Fresh)
+            .await?;
+        Ok(())
+    }
 }

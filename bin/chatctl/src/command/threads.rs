@@ -48,6 +48,12 @@ pub(crate) enum ThreadCommand {
         #[arg(long, value_name = "SEQ")]
         upto: Option<u64>,
     },
+    /// Mark a reply and all later ones as unread, and follow their thread
+    #[command(after_help = "Example:\n  chatctl thread unread 4712")]
+    Unread {
+        /// The id of the reply, or of the thread's first message for all replies
+        id: u64,
+    },
 }
 
 pub(super) async fn run(app: &App, command: ThreadCommand) -> Result<(), ClientError> {
@@ -55,6 +61,7 @@ pub(super) async fn run(app: &App, command: ThreadCommand) -> Result<(), ClientE
         ThreadCommand::Follow { id } => (id, true),
         ThreadCommand::Unfollow { id } => (id, false),
         ThreadCommand::Read { id, upto } => return mark_read(app, id, upto).await,
+        ThreadCommand::Unread { id } => return mark_unread(app, id).await,
     };
     app.client()?.follow_thread(id, following).await.map_err(|error| with_message_id(id, error))?;
     let verb = if following { "following" } else { "no longer following" };
@@ -68,6 +75,14 @@ async fn mark_read(app: &App, id: u64, upto: Option<u64>) -> Result<(), ClientEr
     app.output.done(
         &json!({"id": id.to_string(), "read": true}),
         &format!("marked the thread of {id} as read"),
+    )
+}
+
+async fn mark_unread(app: &App, id: u64) -> Result<(), ClientError> {
+    app.client()?.mark_thread_unread(id).await.map_err(|error| with_message_id(id, error))?;
+    app.output.done(
+        &json!({"id": id.to_string(), "read": false}),
+        &format!("marked the thread as unread from {id}"),
     )
 }
 

@@ -61,7 +61,7 @@ pub use self::{
         account::{Account, NewSession},
         activity, api_tokens, assistants, bot_sockets,
         channel::{ChangeChannel, NewChannel},
-        claim_links, email, ephemeral, export,
+        claim_links, device_snapshots, email, ephemeral, export,
         file::{Download, FileProgress},
         hooks, import,
         invites::NewInvite,
@@ -164,6 +164,8 @@ pub struct Parts {
     pub admission: String,
     /// The name given to `node init`.
     pub cluster_name: String,
+    /// The cluster's id.
+    pub cluster_id: u128,
     /// The team's public URL, if any.
     pub public: Option<String>,
     /// Client URLs that are advertised in place of those in the log.

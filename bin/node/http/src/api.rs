@@ -14,6 +14,7 @@ pub(crate) mod claim_links;
 pub(crate) mod closed_dms;
 pub(crate) mod cluster;
 pub(crate) mod commands;
+mod device_snapshots;
 pub(crate) mod downloads;
 pub(crate) mod email;
 pub(crate) mod email_admin;
@@ -139,6 +140,7 @@ const TABLES: &[Table] = &[
     closed_dms::TABLE,
     cluster::TABLE,
     commands::TABLE,
+    device_snapshots::TABLE,
     email::TABLE,
     email_admin::TABLE,
     emoji::TABLE,

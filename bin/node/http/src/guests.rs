@@ -53,6 +53,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("GET", "/v1/search"),
     ("GET", "/v1/threads"),
     ("POST", "/v1/threads/{id}/read"),
+    ("POST", "/v1/threads/{id}/unread"),
     // Files.
     ("POST", "/v1/files"),
     ("GET", "/v1/files/{id}"),

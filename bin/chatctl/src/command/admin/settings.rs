@@ -63,6 +63,9 @@ pub(crate) struct SettingsArgs {
     /// The link that the call button posts, with {room} for a random name; an empty URL removes the button
     #[arg(long, value_name = "URL")]
     call_url: Option<String>,
+    /// Let web clients keep recent messages on their devices, so that they open without a network
+    #[arg(long = "snapshots", value_name = "SWITCH")]
+    device_snapshots: Option<Switch>,
     /// Do not ask before a change that locks people out
     #[arg(long)]
     #[serde(skip)]
@@ -132,6 +135,7 @@ fn text(settings: &TeamSettings) -> String {
         ("sso-group", settings.sso_group.as_deref().map(visible_line)),
         ("link-previews", settings.link_previews.as_deref().map(visible_line)),
         ("call-url", settings.call_url.as_deref().filter(|it| !it.is_empty()).map(visible_line)),
+        ("snapshots", switch(settings.device_snapshots)),
     ];
     let lines = rows.into_iter().filter_map(|(flag, value)| Some(format!("{flag:16}{}", value?)));
     lines.collect::<Vec<_>>().join("\n")

@@ -13,6 +13,7 @@ mod buttons;
 pub(super) mod channel;
 pub mod claim_links;
 mod closed_dms;
+pub mod device_snapshots;
 pub mod email;
 pub(super) mod emoji;
 pub mod ephemeral;

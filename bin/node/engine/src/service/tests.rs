@@ -73,6 +73,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         client_urls: Vec::new(),
         timeline: Arc::default(),
         cluster_name: "team".to_owned(),
+        cluster_id: 7,
         public: None,
         draining: watch::channel(false).1,
         metrics,

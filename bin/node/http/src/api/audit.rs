@@ -72,7 +72,8 @@ pub(crate) struct AuditEntry {
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
-    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url` or `make_private`.
+    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private` or
+    /// `device_snapshots`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -277,6 +278,7 @@ impl AuditEntry {
             Setting::Push(is_on) => ("push", is_on),
             Setting::Email(is_on) => ("email", is_on),
             Setting::EmailText(is_on) => ("email_text", is_on),
+            Setting::DeviceSnapshots(is_on) => ("device_snapshots", is_on),
             Setting::PushText(is_on) => ("push_text", is_on),
             Setting::RequireSecondFactor(is_on) => ("require_second_factor", is_on),
             Setting::SsoOnly(is_on) => ("password_login", !is_on),

@@ -101,6 +101,9 @@ pub(crate) struct Settings {
     /// The URL pattern of the call button; empty if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     call_url: Option<String>,
+    /// Whether web clients may keep recent messages on their devices; absent below feature level 18.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    device_snapshots: Option<bool>,
 }
 
 /// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
@@ -138,6 +141,8 @@ pub(crate) struct ChangeSettings {
     link_previews: Option<LinkPreviews>,
     /// A URL with `{room}`, which the call button replaces with a random name. An empty one removes the button.
     call_url: Option<String>,
+    /// Whether web clients may keep recent messages on their devices.
+    device_snapshots: Option<bool>,
 }
 
 /// The registration policy: open to everyone, by invite only, or closed.
@@ -183,6 +188,7 @@ impl From<service::Settings> for Settings {
             has_email,
             link_previews,
             call_url,
+            device_snapshots,
         } = settings;
         Self {
             name,
@@ -201,6 +207,7 @@ impl From<service::Settings> for Settings {
             sso_group: policies.and_then(|it| it.sso_group),
             link_previews: link_previews.map(Into::into),
             call_url,
+            device_snapshots,
         }
     }
 }
@@ -221,6 +228,7 @@ impl ChangeSettings {
             self.email.map(Setting::Email),
             self.email_text.map(Setting::EmailText),
             self.link_previews.map(|it| Setting::LinkPreviews(it.into())),
+            self.device_snapshots.map(Setting::DeviceSnapshots),
         ];
         let (enabled, group) = (self.sso_signup, self.sso_group);
         let others = [

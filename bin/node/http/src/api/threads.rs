@@ -40,6 +40,15 @@ super::table! {
         responses((status = 204, description = "The read marker was updated")),
     }
 
+    /// Mark a reply and all later ones as unread in their thread, and follow it.
+    ///
+    /// The conversation's read marker stays. Requires feature level 18.
+    post "/v1/threads/{id}/unread" => mark_thread_unread {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path, description = "The id of the reply, or of the root for all replies")),
+        responses((status = 204, description = "The replies are marked as unread")),
+    }
+
     /// Follow the thread that a message is in or would start. Its existing replies count as read.
     ///
     /// Succeeds if you already follow it.
@@ -80,6 +89,16 @@ async fn mark_thread(
     Body(params): Body<MarkRead>,
 ) -> Result<StatusCode, ApiError> {
     call.mark_thread_read(caller, key.id, message_id(&id)?, params.upto).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn mark_thread_unread(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.mark_thread_unread(caller, key.id, message_id(&id)?).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -211,7 +211,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "email" => json!("ann@example.org"),
         "recipients" => json!([{"user": "bob", "email": "bob@example.org"}]),
         "guest" | "notifications" => json!(false),
-        "email_text" | "sso_group" | "sso_signup" => json!(null),
+        "device_snapshots" | "email_text" | "sso_group" | "sso_signup" => json!(null),
         "code" => json!("287082"),
         "scope" => json!("read"),
         "url" => json!("https://bot.test/hook"),

@@ -104,6 +104,7 @@ pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         client_urls: Vec::new(),
         timeline: Arc::default(),
         cluster_name: "team".to_owned(),
+        cluster_id: 7,
         public: None,
         draining,
         metrics,

@@ -168,3 +168,27 @@ async fn a_command_that_no_node_could_decode_is_not_proposed() {
     assert_eq!(response.await.code(), "too_large");
     node.write(&bob, "PATCH /v1/me", json!({"status": "here"})).await;
 }
+
+#[tokio::test]
+async fn only_an_owner_can_forbid_snapshots_on_devices() {
+    let node = Node::at_newest_level();
+    let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
+    let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
+    let (owner, bob) = (owner.json["token"].as_str().unwrap(), node.register("bob").await);
+    node.write(owner, "PATCH /v1/admin/users/bob", json!({"role": "admin"})).await;
+    let policy = async || node.get("/v1/me/snapshot-policy", &bob).await.json;
+    let session = node.get("/v1/me/sessions", &bob).await.json["items"][0].clone();
+    let mut expected = json!({"allowed": true, "cluster_id": format!("{:032}", 7),
+        "erase_within": 86_400, "session_expires": session["expires"]});
+    assert_eq!(policy().await, expected);
+
+    let off = json!({"device_snapshots": false});
+    let refused = node.call(Method::PATCH, SETTINGS, Some(&bob), Some(off.clone())).await;
+    assert_eq!(refused.status, StatusCode::FORBIDDEN);
+    assert_eq!(
+        node.write(owner, &format!("PATCH {SETTINGS}"), off).await["device_snapshots"],
+        false
+    );
+    expected["allowed"] = false.into();
+    assert_eq!(policy().await, expected);
+}

@@ -97,6 +97,24 @@ async fn the_first_reply_names_those_whom_the_root_mentions() {
 }
 
 #[tokio::test]
+async fn marking_a_reply_as_unread_follows_its_thread_and_leaves_the_channel_read() {
+    let ops = Channel::start().await;
+    let Channel { node, ann, bob, root } = &ops;
+    ops.reply(bob, "one", true).await;
+    let second = ops.reply(bob, "@ann two", true).await["id"].as_str().unwrap().to_owned();
+    node.write(ann, "POST /v1/read-all", Value::Null).await;
+    node.write(ann, &format!("DELETE /v1/messages/{root}/follow"), Value::Null).await;
+    let (mut socket, _) = node.follow(ann, None).await;
+    for (id, unread, read_upto) in [(&second, 1, 2), (root, 2, 1)] {
+        node.write(ann, &format!("POST /v1/threads/{id}/unread"), Value::Null).await;
+        let keys = ["type", "following", "unread", "mentions", "read_upto"];
+        let expected = json!(["thread", true, unread, 1, read_upto]);
+        assert_eq!(pick(&recv_frame(&mut socket).await, &keys), expected);
+    }
+    assert_eq!(column(&ops.read("/v1/conversations").await, "unread"), json!([0]));
+}
+
+#[tokio::test]
 async fn a_followed_thread_has_its_own_read_marker() {
     let ops = Channel::start().await;
     let Channel { node, ann, bob, root } = &ops;

@@ -45,6 +45,8 @@ pub struct Settings {
     pub link_previews: Option<PreviewScope>,
     /// The URL pattern for calls, which may be empty. `None` until every node supports it.
     pub call_url: Option<String>,
+    /// Whether web clients may keep messages on their devices. `None` until every node supports it.
+    pub device_snapshots: Option<bool>,
 }
 
 impl RequestContext {
@@ -135,6 +137,8 @@ impl RequestContext {
             has_email: self.service.mailer().is_ok(),
             link_previews: has_links.then(|| state.preview_scope()),
             call_url: has_links.then(|| state.call_url().to_owned()),
+            device_snapshots: (level >= limits::LEVEL_18)
+                .then(|| !state.settings().forbids_device_snapshots),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
@@ -189,6 +193,7 @@ const fn position(change: &SettingChange) -> u8 {
         SettingChange::Set(Setting::EmailText(_)) => 22,
         SettingChange::Set(Setting::LinkPreviews(_)) => 32,
         SettingChange::CallUrl(_) => 33,
+        SettingChange::Set(Setting::DeviceSnapshots(_)) => 34,
     }
 }
 

@@ -60,6 +60,20 @@ impl RequestContext {
         self.execute(caller, request, Action::Message(action)).await.map(drop)
     }
 
+    /// Marks a reply and all later ones as unread in their thread, and follows it.
+    ///
+    /// # Errors
+    /// There is no such message in the caller's conversations.
+    pub async fn mark_thread_unread(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        message: MessageId,
+    ) -> Result<(), ServiceError> {
+        let action = MessageAction::UnreadInThread { message };
+        self.execute(caller, request, Action::Message(action)).await.map(drop)
+    }
+
     /// Lists the caller's followed threads, most recently active first, with the cursor of the next page.
     ///
     /// # Errors
