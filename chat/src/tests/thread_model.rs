@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use crate::{
     Action, MessageAction, MessageId, Posting, ThreadFilter, Window,
-    limits::{LEVEL_9, LEVEL_18, PAGE_MAX, REPLIERS_MAX},
+    limits::{LEVEL_9, LEVEL_14, LEVEL_18, PAGE_MAX, REPLIERS_MAX},
     tests::{
         access_kit::{assert_round_trip, leave, message_id, must},
         kit::{World, join, target},
@@ -186,6 +186,8 @@ impl Model {
             MessageAction::Post(posting)
         };
         let id = message_id(world.act(author, Action::Message(action)).outcome);
+        let named =
+            named.filter(|it| world.state.level < LEVEL_14 || self.members.contains_key(it));
         let (seq, mut mentions) = (self.last_seq() + 1, BTreeSet::from_iter(named));
         if let Some(root) = root {
             let first = Some(self.at(root)).filter(|first| !first.deleted);

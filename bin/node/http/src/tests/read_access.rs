@@ -114,6 +114,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/me/saved", "", Needs::Session),
     ("/v1/me/security", "", Needs::Session),
     ("/v1/me/sessions", "", Needs::Session),
+    ("/v1/me/snapshot-policy", "", Needs::Session),
     ("/v1/mentions", "", Needs::Session),
     ("/v1/keyword-matches", "", Needs::Session),
     ("/v1/messages/{id}", "", Needs::Channel),

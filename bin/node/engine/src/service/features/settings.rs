@@ -108,7 +108,9 @@ impl RequestContext {
                 .check_permission(caller.account, Permission::SetSignInPolicy)
                 .map(|()| Policies::of(state))
         })?;
-        self.service.await_level(limits::LEVEL_12, self.deadline).await?;
+        let is_newer = |it| matches!(it, &SettingChange::Set(Setting::DeviceSnapshots(_)));
+        let level = if changes.iter().any(is_newer) { limits::LEVEL_18 } else { limits::LEVEL_12 };
+        self.service.await_level(level, self.deadline).await?;
         if is_retry {
             return Ok(());
         }
