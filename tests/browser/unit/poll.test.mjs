@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { PINNED_CONVERSATIONS_MAX, Pins } from "../../../bin/node/assets/pins.js";
-import { VOTES, pollLines, pollText } from "../../../bin/node/assets/poll.js";
+import { VOTES, changedVotes, pollParts, pollText } from "../../../bin/node/assets/poll.js";
 import { Store } from "../../../bin/node/assets/store.js";
 import { mentionsAll } from "../../../bin/node/assets/view/broadcast.js";
 import { LINKS_MAX, bookmarks } from "../../../bin/node/assets/view/pinned_links.js";
@@ -19,16 +19,30 @@ test("a poll's parts are between bars, in quotes or on lines", () => {
 
 test("a poll has 2 to 10 options", () => {
   const poll = (count) => pollText(`q${"|a".repeat(count)}`);
-  assert.equal(pollLines(paragraph(poll(10))).length, 11);
+  assert.equal(pollParts(paragraph(poll(10))).options.length, 10);
   for (const count of [0, 1, 11]) assert.throws(() => poll(count), { code: "command_usage" });
   assert.throws(() => pollText('Lunch? "Pizza" "Salad"'), { code: "command_usage" });
 });
 
-test("a message with any other line is no poll, so that nothing is hidden", () => {
+test("options that are typed as a list lose their bullets, and dates keep their numbers", () => {
+  const options = (typed) => pollText(`q\n${typed}`).split("\n").slice(1).map((line) => line.replace(/^\S+ /, ""));
+  for (const typed of ["- Mon\n- Tue", "* Mon\n* Tue", "1. Mon\n2. Tue", "\u2022 Mon\n\u2022 Tue"]) assert.deepEqual(options(typed), ["Mon", "Tue"]);
+  for (const typed of ["1. Mai\n2. Mai", "3. Mai\n4. Juni", "- 5\n0"]) assert.deepEqual(options(typed), typed.split("\n"));
+});
+
+test("whatever follows the options is a note, so that nothing is hidden", () => {
   const text = pollText("q|a|b");
   const bold = { type: "bold", children: [] };
-  assert.deepEqual(pollLines(paragraph(`${text} `, bold)).at(-1), [{ type: "text", text: "b " }, bold]);
-  for (const other of [paragraph(`${text}\nmore`), paragraph(`x ${text}`), paragraph(text.replace(VOTES[1], VOTES[2])), [...paragraph(text), ...paragraph("more")]]) assert.equal(pollLines(other), null);
+  assert.deepEqual(pollParts(paragraph(`${text} `, bold)).options.at(-1).label, [{ type: "text", text: "b " }, bold]);
+  assert.deepEqual(pollParts([...paragraph(`${text}\nmore\n${VOTES[2]} c`), ...paragraph("last")]).note, [...paragraph("more", "\n", `${VOTES[2]} c`), ...paragraph("last")]);
+  assert.deepEqual(pollParts(paragraph(text.replace(VOTES[1], VOTES[2]))).options.map(({ vote }) => vote), [VOTES[0], VOTES[2]]);
+  for (const other of [`x ${text}`, text.replace(VOTES[1], VOTES[0]), text.replace("\n", "\nx\n")]) assert.equal(pollParts(paragraph(other)), null);
+});
+
+test("an edit is questioned only if it changes an option with votes", () => {
+  const message = { text: pollText("q|a|b|c"), reactions: { [VOTES[0]]: ["ann"] } };
+  for (const same of [`${message.text}\nnote`, pollText("r|a|x")]) assert.deepEqual(changedVotes(message, same), []);
+  for (const other of [pollText("q|b|c"), "no poll"]) assert.deepEqual(changedVotes(message, other), [`${VOTES[0]} a`]);
 });
 
 test("mentions of everyone are found outside code", () => {

@@ -1,7 +1,10 @@
-// A poll's options, with their votes as counts and bars.
+// A poll's options, with their votes as counts and bars, and the question before an edit changes them.
 
 import { h } from '../dom.js';
-import { VOTES, pollLines } from '../poll.js';
+import { changedVotes, pollParts } from '../poll.js';
+import { visible } from '../text.js';
+import { t } from '../words.js';
+import { confirm } from './dialogs.js';
 import { renderTree } from './rich.js';
 
 /**
@@ -11,10 +14,10 @@ import { renderTree } from './rich.js';
  * @param {(emoji: string, users: string[]) => HTMLElement} voteButton
  */
 export function poll({ rich, reactions = {}, groups }, context, voteButton) {
-  const lines = rich?.length ? pollLines(rich) : null;
-  if (!lines) return null;
-  const [question, ...options] = lines.map((children) => renderTree([{ type: 'paragraph', children }], { ...context, groups }));
-  const emoji = VOTES.slice(0, options.length);
+  const parts = rich?.length ? pollParts(rich) : null;
+  if (!parts) return null;
+  const [question, ...options] = [parts.question, ...parts.options.map(({ label }) => label)].map((children) => renderTree([{ type: 'paragraph', children }], { ...context, groups }));
+  const emoji = parts.options.map(({ vote }) => vote);
   const votes = emoji.map((it) => reactions[it] ?? []);
   const voters = new Set(votes.flat()).size;
   const rows = options.map((label, index) => {
@@ -26,5 +29,18 @@ export function poll({ rich, reactions = {}, groups }, context, voteButton) {
     row.style.setProperty('--share', `${(100 * votes[index].length) / Math.max(1, voters)}%`);
     return row;
   });
-  return { emoji, element: h('div', { class: 'text poll', 'data-testid': 'message-text', dir: 'auto' }, h('b', {}, ...question), ...rows) };
+  const note = parts.note.length > 0 && h('div', { 'data-testid': 'poll-note' }, h('span', { class: 'mark gap' }, '\n'), ...renderTree(parts.note, { ...context, groups }));
+  return { emoji, element: h('div', { class: 'text poll', 'data-testid': 'message-text', dir: 'auto' }, h('b', {}, ...question), ...rows, note) };
+}
+
+/**
+ * Asks before an edit changes what people have voted for. Returns null if there is nothing to ask.
+ * @param {import('../store.js').Message | null | undefined} message
+ * @param {string} edited
+ * @returns {Promise<boolean> | null}
+ */
+export function confirmPollEdit(message, edited) {
+  const options = message ? changedVotes(message, edited) : [];
+  if (options.length === 0) return null;
+  return confirm({ title: t('poll.edit'), text: t('poll.edit.text', { options: visible(options.join(', ')) }), act: t('poll.edit.act') });
 }
