@@ -74,6 +74,8 @@ export class Api {
     this.ends_ms = Infinity;
     /** The renewal under way. @type {Promise<void> | null} */
     this.renewing = null;
+    /** Set while the page shows a snapshot: requests wait for the session that it is resuming. @type {{promise: Promise<void>, resolve: () => void} | null} */
+    this.awaited = null;
     /** Whether messages are requested with their formatting. */
     this.is_rich = false;
     /** Returns the socket to use for requests to a node, if any. @type {import('./socket.js').Live['requestsTo']} */
@@ -139,6 +141,10 @@ export class Api {
    */
   async attempt(node, method, path, body, key, how = {}) {
     const { open = false, try_ms = TRY_MS, signal } = how;
+    if (!open && this.awaited) {
+      await Promise.race([this.awaited.promise, pause(try_ms)]);
+      if (this.token === null) return new ApiError(504, 'unreachable');
+    }
     if (!open && path !== '/v1/token') await this.keepFresh();
     const headers = { 'Holdfast-Timeout-Ms': String(Math.floor(try_ms * 0.9)), ...how.headers };
     if (key !== null) headers['Idempotency-Key'] = key;
@@ -202,6 +208,18 @@ export class Api {
     if (refusal.code === 'foreign_origin') throw refusal;
     if (refusal.status === 401 || refusal.status === 403) return false;
     throw refusal;
+  }
+
+  /** Holds back requests until this user's session is resumed. @param {string} user */
+  awaitSession(user) {
+    this.user = user;
+    let resolve;
+    this.awaited = { promise: new Promise((given) => (resolve = given)), resolve };
+  }
+
+  stopAwaiting() {
+    this.awaited?.resolve();
+    this.awaited = null;
   }
 
   /** Has the token renewed well before it ends; nobody waits for that until it has ended. */
@@ -274,6 +292,7 @@ export class Api {
       return new ApiError(401, 'session_taken');
     }
     this.token = token;
+    this.stopAwaiting();
     this.who = user ? { ...user, index, ...(must_enroll && { must_enroll }) } : null;
     const now_ms = this.clock.now();
     this.ends_ms = Date.parse(expires);
@@ -291,6 +310,7 @@ export class Api {
     this.token = null;
     this.user = null;
     this.index = 0;
+    this.stopAwaiting();
     this.abandonRequests();
   }
 

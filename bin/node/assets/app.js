@@ -3,6 +3,7 @@
 
 import { Activity } from './activity.js';
 import { Api, ApiError, pause } from './api.js';
+import { Attention } from './attention.js';
 import { Auth } from './auth.js';
 import { ChannelMembers } from './channel_members.js';
 import { ChannelNames } from './channel_names.js';
@@ -39,6 +40,8 @@ import { resumeSession } from './resume.js';
 import { path, routeOf, ticketOf } from './route.js';
 import { Scheduled } from './scheduled.js';
 import { Sections } from './sections.js';
+import { SignOut } from './sign_out.js';
+import { Snapshots } from './snapshots.js';
 import { Live } from './socket.js';
 import { Store } from './store.js';
 import { Talk } from './talk.js';
@@ -87,6 +90,7 @@ export class App {
     this.api.is_rich = true;
     this.api.onEnded = (refusal) => this.ended(refusal);
     this.store = new Store();
+    this.attention = new Attention(this);
     this.listing = new Listing(this);
     this.histories = new Histories(this);
     this.startSession();
@@ -96,13 +100,15 @@ export class App {
     this.notices = new Notices(this);
     this.files = new Files(this);
     this.outbox = new Outbox(this);
+    this.snapshots = new Snapshots(this);
+    this.signingOut = new SignOut(this);
     this.live = new Live(this.nodes, {
       token: () => this.api.token,
       cursor: () => this.store.cursor,
       isRich: () => this.api.is_rich,
       onFrame: (frame) => this.frame(frame),
       onState: (state) => this.connection(state),
-      onBack: () => this.cameBack(),
+      onBack: () => (this.back_ms = this.clock.now()),
       onUnopened: (node) => node === this.nodes.own && this.between.unopened(),
       onRefused: (error) => this.refused(error),
     });
@@ -144,7 +150,7 @@ export class App {
       (label, upto) => this.api.post(`${address(label)}/read`, readMarker(this, upto)),
       (label) => this.marked(label),
     );
-    /** When whoever looks came back last: to this window, or from a sleep. */
+    /** When the page last came back from a sleep or an outage. What arrived until then is new to whoever looks. */
     this.back_ms = 0;
     /** @type {(() => void)[]} */
     this.watchers = [];
@@ -209,10 +215,14 @@ export class App {
 
   async start() {
     this.follow();
+    this.attention.start();
+    this.drafts.watch((keys) => (this.dispatch({ type: 'drafts', keys }), this.tell()));
     window.addEventListener('hashchange', () => this.follow());
     document.addEventListener('visibilitychange', () => this.wake());
     window.addEventListener('online', () => this.live.renew());
     window.addEventListener('offline', () => this.tell());
+    this.signingOut.watch();
+    await this.snapshots.start();
     if (await this.auth.finishSsoLogin()) return;
     await resumeSession(this);
   }
@@ -235,14 +245,21 @@ export class App {
   async enter() {
     const me = this.api.who ?? (await this.api.get('/v1/me'));
     this.api.user = me.name;
+    if (me.role === 'guest' && this.snapshots.shown) this.close('loading', '');
+    const fill = await this.snapshots.preload();
+    const { outbox } = this.store;
+    this.signingOut.cancel();
     this.store = new Store();
     this.store.me = { name: me.name, role: me.role };
     // All that is asked from now on is at least as new: what happens after it, the connection tells.
     this.store.cursor = me.index ?? null;
     this.startSession();
-    this.entry.entering(me.name);
+    // A page that began with a snapshot has opened its drafts and its outbox already.
+    if (fill && this.snapshots.shown) this.store.outbox = outbox;
+    else this.entry.entering(me.name);
     this.refuseTicket();
-    this.listing.drop();
+    this.drop();
+    fill?.();
     const { store } = this;
     if (store.cursor !== null) {
       this.listing.loaded();
@@ -255,25 +272,7 @@ export class App {
     this.notice = '';
     this.follow();
     this.pulse.ask();
-    this.learnMe();
-  }
-
-  learnMe() {
-    const { guests, people, team } = this;
-    this.api.get('/v1/me').then((me) => {
-      people.learn(me);
-      team.given_name = me.team ?? team.given_name;
-      team.call_url = me.call_url ?? '';
-      guests.learnRole(me);
-      this.tell();
-    }, () => {});
-  }
-
-  async signOut() {
-    await this.part('', async () => {
-      await Promise.all([this.marks.hurry(), this.followed.marks.hurry()]);
-      await this.api.post('/v1/logout');
-    });
+    this.team.learnMe();
   }
 
   get(path) {
@@ -316,6 +315,8 @@ export class App {
     this.live.stop();
     this.pulse.stop();
     this.auth.forget();
+    this.snapshots.drop();
+    this.snapshots.shown = null;
     this.entry.left(this.parting !== null);
     this.followed.stop();
     this.store = new Store();
@@ -361,6 +362,7 @@ export class App {
       // Another cluster stands here now, or one from a backup.
       this.store = this.store.afresh();
       this.api.index = 0;
+      this.snapshots.drop();
       this.drop();
       this.talk.forget(this.route.label);
       this.scheduled.receive({ type: 'resync' });
@@ -442,6 +444,7 @@ export class App {
     }
     const { label } = this.route;
     if (label && this.is_connected && this.store.conversations.get(label)?.is_stale) this.histories.reload(label);
+    if (this.is_connected && this.talk.thread?.is_stale) this.histories.reload(this.talk.thread);
   }
 
   async askCluster(node, timeout_ms) {
@@ -486,7 +489,6 @@ export class App {
       this.followed.marks.hurry();
       return;
     }
-    this.cameBack();
     this.outbox.claim();
     this.notices.look();
     this.followed.reload();
@@ -497,11 +499,6 @@ export class App {
     this.live.again();
     this.pulse.ask();
     this.tell();
-  }
-
-  /** What has come since is new to whoever looks. */
-  cameBack() {
-    this.back_ms = this.clock.now();
   }
 
   // ---- conversations -------------------------------------------------------------------------
@@ -522,10 +519,11 @@ export class App {
     location.hash = label === null ? '#/' : path(label);
   }
 
-  /** The messages up to `seq` have been seen. */
+  /** The messages up to `seq` have been seen. @param {import('./histories.js').Source} label */
   seen(label, seq) {
+    if (typeof label !== 'string') return this.followed.markRead(label.label, label.seq, seq, label.messages);
     const one = this.store.conversations.get(label);
-    if (!one || !this.store.isUnreadTo(one, seq)) return;
+    if (!one || this.snapshots.shown || !this.store.isUnreadTo(one, seq)) return;
     this.store.read(label, seq);
     this.marks.add(label, seq);
   }

@@ -128,8 +128,10 @@ export class Auth {
   }
 
   /** @param {string} path @param {object} body */
-  postOnce(path, body) {
-    const { api, nodes } = this.app;
+  async postOnce(path, body) {
+    const { api, nodes, signingOut } = this.app;
+    // The new cookie replaces the only key to the previous session.
+    await signingOut.finish().catch(() => {});
     // Only the page's own host can set the cookie, so its node is tried first.
     nodes.current = nodes.own;
     return api.call('POST', path, body, { open: true });
@@ -196,6 +198,7 @@ export class Auth {
   async enroll() {
     const { app } = this;
     if (!app.api.who?.must_enroll) return true;
+    if (app.snapshots.shown) app.close('loading', '');
     app.api.user = app.api.who.name;
     app.screen = 'enroll';
     app.notice = '';

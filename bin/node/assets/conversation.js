@@ -3,6 +3,9 @@
 /**
  * @typedef {import('./store.js').Message} Message
  *
+ * @typedef {Pick<Conversation, 'messages' | 'begun' | 'more_before' | 'more_after' | 'loaded_upto' | 'is_loaded' | 'is_stale'>} MessageRange
+ *   the loaded part of a conversation or a thread
+ *
  * @typedef {object} Conversation
  * @property {string} label
  * @property {string} [id] unchanged by a rename
@@ -93,7 +96,7 @@ export function indexOfSeq(messages, seq = 0) {
 /**
  * Whether a page continues the loaded messages without a gap. Thread-only replies leave gaps in `seq`, so a page
  * also continues them if it was requested from their edge.
- * @param {Conversation} conversation
+ * @param {MessageRange} range
  * @param {Message[]} items
  * @param {'fresh' | 'before' | 'after'} how
  * @param {number} [from]
@@ -103,4 +106,37 @@ export function continues({ messages, is_loaded }, items, how, from) {
   if (messages.length === 0 || items.length === 0) return is_loaded;
   const [edge, step] = how === 'before' ? [messages[0].seq, -1] : [messages[messages.length - 1].seq, 1];
   return from === edge || items.some(({ seq }) => seq === edge + step);
+}
+
+/**
+ * Adds a page that continues the loaded messages, or replaces them with a fresh one.
+ * @param {MessageRange} range
+ * @param {{items: Message[], more_before: boolean, more_after: boolean}} page
+ * @param {'fresh' | 'before' | 'after'} how
+ */
+export function mergePage(range, { items, more_before, more_after }, how) {
+  const { messages } = range;
+  if (how === 'fresh' || messages.length === 0) {
+    Object.assign(range, { messages: items, more_before, more_after, is_loaded: true, is_stale: false });
+    range.begun.clear();
+  } else if (how === 'before') {
+    const first = messages[0].seq;
+    range.begun.add(first);
+    Object.assign(range, { messages: [...items.filter(({ seq }) => seq < first), ...messages], more_before });
+  } else {
+    const last = messages[messages.length - 1].seq;
+    Object.assign(range, { messages: [...messages, ...items.filter(({ seq }) => seq > last)], more_after });
+    // Newer messages do not repair an edit or a deletion that was missed meanwhile.
+    if (range.is_stale === 'behind') range.is_stale = false;
+  }
+}
+
+/**
+ * The user's latest message in a list, unless a later one is not sent or not loaded.
+ * @param {MessageRange} range
+ * @param {unknown[]} unsent
+ * @param {string | undefined} me
+ */
+export function lastOwn({ messages, more_after }, unsent, me) {
+  return more_after || unsent.length > 0 ? undefined : messages.findLast(({ author, deleted }) => author === me && !deleted);
 }

@@ -62,7 +62,7 @@ function rename(app, old, label) {
  * @param {App} app
  */
 export function onResync(app) {
-  app.learnMe();
+  app.team.learnMe();
   app.channels_version += 1;
   app.team.reload();
   const { label } = app.route;

@@ -1,5 +1,5 @@
 // What somebody has begun to write, by conversation. This browser keeps it through a reload, for that account
-// alone, until it signs out.
+// alone, until it signs out. All tabs follow what is stored, so they show the same drafts.
 //
 // A draft's key is a conversation's label, with `/SEQ` for a thread. `KEY|reply` holds the id of the message being
 // answered, `KEY|edit` an unfinished edit, `KEY|saving` an edit that no node has confirmed, and `LABEL|id` the
@@ -24,6 +24,10 @@ export class Drafts extends Map {
     this.timer = 0;
     /** What is not kept yet: another window may have begun others meanwhile. @type {Map<string, string>} */
     this.fresh = new Map();
+    /** The storage's texts, as last read or written. @type {Record<string, string>} */
+    this.stored = {};
+    /** @type {(keys: string[]) => void} */
+    this.onChange = () => {};
   }
 
   /** Finds what this account had begun; what is another's is gone. @param {string} owner */
@@ -31,9 +35,30 @@ export class Drafts extends Map {
     super.clear();
     this.fresh.clear();
     this.owner = owner;
+    this.stored = {};
+    if (read()?.owner !== owner) write(null);
+    this.pull();
+  }
+
+  /** Follows the other tabs. @param {(keys: string[]) => void} onChange */
+  watch(onChange) {
+    this.onChange = onChange;
+    for (const type of ['storage', 'focus']) addEventListener(type, () => this.pull());
+    addEventListener('blur', () => this.hurry());
+  }
+
+  /** Takes what other tabs have stored. Only their changes count, so a text that could not be stored is not lost. */
+  pull() {
+    if (this.owner === null) return;
     const kept = read();
-    if (kept?.owner !== owner) return write(null);
-    for (const [label, text] of Object.entries(kept.texts)) super.set(label, String(text));
+    const texts = kept?.owner === this.owner ? kept.texts : {};
+    const keys = Object.keys({ ...this.stored, ...texts }).filter((key) => texts[key] !== this.stored[key] && !this.fresh.has(key));
+    this.stored = texts;
+    for (const key of keys) {
+      if (key in texts) super.set(key, String(texts[key]));
+      else super.delete(key);
+    }
+    if (keys.length > 0) this.onChange(keys);
   }
 
   set(label, text) {
@@ -119,8 +144,8 @@ export class Drafts extends Map {
   hurry() {
     clearTimeout(this.timer);
     if (this.owner === null || this.fresh.size === 0) return;
-    const kept = read();
-    const texts = new Map(kept?.owner === this.owner ? Object.entries(kept.texts) : []);
+    this.pull();
+    const texts = new Map(Object.entries(this.stored));
     for (const [label, text] of this.fresh) {
       if (text === '') texts.delete(label);
       else texts.set(label, text);
@@ -128,6 +153,7 @@ export class Drafts extends Map {
     this.fresh.clear();
     const written = JSON.stringify({ owner: this.owner, texts: Object.fromEntries(texts) });
     if (written.length <= KEPT_MAX) write(texts.size === 0 ? null : written);
+    this.stored = read()?.texts ?? {};
   }
 }
 

@@ -66,7 +66,7 @@ export class Files {
 
   /** Do the nodes take files? */
   get can() {
-    return (this.app.pulse.cluster?.level ?? 0) >= LEVEL;
+    return (this.app.pulse.cluster?.level ?? 0) >= LEVEL || this.app.snapshots.shown !== null;
   }
 
   /** What is to go out with the next message. @param {string} draft */

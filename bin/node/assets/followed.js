@@ -33,6 +33,7 @@ export class Followed {
     /** Increases with every change. */
     this.version = 0;
     this.isStarted = false;
+    this.isLoaded = false;
     this.isReloadDue = false;
     /** Frames that arrive during a load; they are applied again to its result. @type {any[] | null} */
     this.during = null;
@@ -61,6 +62,16 @@ export class Followed {
     return this.threads.get(`${conversation}/${seq}`);
   }
 
+  /**
+   * Returns this thread's messages, if it is the open one.
+   * @param {string} conversation
+   * @param {number | undefined} seq
+   */
+  opened(conversation, seq) {
+    const { thread } = this.app.talk;
+    return thread?.label === conversation && thread.seq === seq ? thread : null;
+  }
+
   reload(delayMs = RELOAD_MS) {
     if (!this.isStarted || this.isReloadDue) return;
     this.isReloadDue = true;
@@ -76,7 +87,8 @@ export class Followed {
     const list = await loadPages(this.app, '/v1/threads?messages=false', PAGES_MAX).catch(() => null);
     this.during = null;
     if (list === null) return this.reload(RETRY_MS);
-    this.threads = new Map(list.items.map((thread) => [`${thread.conversation}/${thread.seq}`, thread]));
+    this.threads = new Map(list.items.map((thread) => [`${thread.conversation}/${thread.seq}`, this.newer(thread)]));
+    this.isLoaded = true;
     for (const frame of during) this.receive(frame);
     this.changed();
   }
@@ -112,9 +124,21 @@ export class Followed {
   /** @param {FollowedThread & {following: boolean}} frame */
   update(frame) {
     const key = `${frame.conversation}/${frame.seq}`;
-    if (frame.following) this.threads.set(key, { ...frame });
+    const [known, thread, open] = [this.threads.get(key), this.newer({ ...frame }), this.opened(frame.conversation, frame.seq)];
+    // A marker that another device has moved back stays there, like one that was moved here.
+    if (open && known && frame.following && thread.read_upto !== known.read_upto) open.is_left = thread.read_upto < known.read_upto;
+    if (frame.following) this.threads.set(key, thread);
     else this.threads.delete(key);
     this.changed();
+  }
+
+  /**
+   * Returns a thread as a node has reported it, or as the page knows it if its own read marker is still on the way.
+   * @param {FollowedThread} reported
+   */
+  newer(reported) {
+    const known = this.get(reported.conversation, reported.seq);
+    return known && known.read_upto > reported.read_upto && known.last_seq >= reported.last_seq && this.marks.isAhead(known.id) ? known : reported;
   }
 
   /** @param {any} reply */
@@ -150,11 +174,16 @@ export class Followed {
    * @param {string} conversation
    * @param {number} seq the root's
    * @param {number} upto
+   * @param {any[]} [replies] the loaded ones, which correct the counts until a node has reported them
    */
-  markRead(conversation, seq, upto) {
+  markRead(conversation, seq, upto, replies = []) {
     const thread = this.get(conversation, seq);
     if (!thread || thread.unread === 0 || upto <= thread.read_upto) return;
-    Object.assign(thread, { unread: 0, mentions: 0, read_upto: upto });
+    const { store } = this.app;
+    const read = replies.filter((reply) => reply.seq <= upto && store.isNews(thread, reply));
+    const unread = upto >= thread.last_seq ? 0 : Math.max(0, thread.unread - read.length);
+    const mentions = thread.mentions - read.filter((reply) => reply.thread_only && reply.mentions?.includes(store.me?.name)).length;
+    Object.assign(thread, { unread, mentions: Math.min(unread, Math.max(0, mentions)), read_upto: upto });
     this.marks.add(thread.id, upto);
     this.changed();
   }

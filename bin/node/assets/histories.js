@@ -1,6 +1,7 @@
-// The messages of conversations, page by page, as they are looked at.
+// The messages of conversations and threads, page by page, as they are looked at.
 
 import { pause } from './api.js';
+import { indexOfSeq } from './conversation.js';
 import { dropIfReplaced } from './deletion.js';
 import { followedByEvents } from './known_index.js';
 import { reason, t } from './words.js';
@@ -15,6 +16,8 @@ const CHANNEL_TRIES = 3;
 /** The longest time for which messages wait for the notices between them. */
 const NOTICES_MS = 500;
 
+/** A conversation's label, or a thread. @typedef {string | import('./thread.js').Thread} Source */
+
 export class Histories {
   /** @param {import('./app.js').App} app */
   constructor(app) {
@@ -23,8 +26,13 @@ export class Histories {
     this.loading = new Map();
     /** Conversations as a node without a quorum knew them. @type {Set<string>} */
     this.behind = new Set();
-    /** Set by the view: the seq at its top, unless it shows the end. @type {(label: string) => number | undefined} */
+    /** Set by the view: the seq at its top, unless it shows the end. @type {(source: Source) => number | undefined} */
     this.firstVisible = () => undefined;
+  }
+
+  /** @param {Source} source */
+  list(source) {
+    return typeof source === 'string' ? this.app.store.conversation(source) : source;
   }
 
   /** Forgets what is under way. */
@@ -47,6 +55,8 @@ export class Histories {
 
   /** Loads an opened conversation: where the reading stopped, or its end. */
   open(label) {
+    // The session loads it when it begins.
+    if (this.app.snapshots.shown) return Promise.resolve();
     return this.once(`open ${label}`, async () => {
       const { app } = this;
       const one = app.store.conversation(label);
@@ -68,6 +78,11 @@ export class Histories {
     });
   }
 
+  /** Loads an opened thread. @param {import('./thread.js').Thread} thread */
+  openThread(thread) {
+    return this.once(`open ${thread}`, () => this.load(thread, thread.unread > PAGE - BEFORE_NEW ? unread(thread) : '', 'fresh'));
+  }
+
   /** Opens the conversation again, in case an older node has refused the first request. */
   async reopen() {
     const { label } = this.app.route;
@@ -76,17 +91,17 @@ export class Histories {
     this.open(label);
   }
 
-  /** Loads a message with what is around it, if it is not there. @param {string} label @param {number} seq */
-  openAt(label, seq) {
-    return this.once(`at ${label}`, async () => {
-      await this.loading.get(`open ${label}`);
-      if (!this.app.store.find(label, seq)) await this.load(label, `around=${seq}`, 'fresh');
+  /** Loads a message with what is around it, if it is not there. @param {Source} source @param {number} seq */
+  openAt(source, seq) {
+    return this.once(`at ${source}`, async () => {
+      await this.loading.get(`open ${source}`);
+      if (indexOfSeq(this.list(source).messages, seq) < 0) await this.load(source, `around=${seq}`, 'fresh');
     });
   }
 
-  /** Loads the first unread message, with what is around it. */
-  openUnread(label) {
-    return this.once(`unread ${label}`, () => this.load(label, unread(this.app.store.conversation(label)), 'fresh'));
+  /** Loads the first unread message, with what is around it. @param {Source} source */
+  openUnread(source) {
+    return this.once(`unread ${source}`, () => this.load(source, unread(this.list(source)), 'fresh'));
   }
 
   /** Without a quorum a node still shows what it has. */
@@ -128,66 +143,78 @@ export class Histories {
     this.app.tell();
   }
 
-  reload(label) {
-    return this.once(`reload ${label}`, async () => {
-      const one = this.app.store.conversation(label);
+  reload(source) {
+    return this.once(`reload ${source}`, async () => {
+      const one = this.list(source);
       const last = one.is_stale === 'behind' && one.messages.at(-1);
       one.is_stale = false;
       // In a burst, the list is often ahead of the frames. The rows that the user reads must stay then.
       if (last) {
-        await this.load(label, `after=${last.seq}`, 'after');
+        await this.load(source, `after=${last.seq}`, 'after');
         if (one.is_stale !== true) return;
         one.is_stale = false;
       }
       // What was edited or deleted meanwhile stands in what is loaded afresh.
-      const first = this.firstVisible(label);
-      const seq = first === undefined ? one.more_after && one.messages[one.messages.length >> 1].seq : Math.min(first + PAGE / 2 - BEFORE_NEW, one.loaded_upto);
-      return this.load(label, seq ? `around=${seq}` : '', 'fresh');
+      return this.load(source, this.viewQuery(source), 'fresh');
     });
   }
 
-  before(label) {
-    const one = this.app.store.conversation(label);
-    if (!one.is_loaded || !one.more_before || one.messages.length === 0 || this.app.closed.has(label)) return null;
-    return this.once(`before ${label}`, () => this.load(label, `before=${one.messages[0].seq}`, 'before'));
+  /** Asks for the page that the user looks at. @param {Source} source */
+  viewQuery(source) {
+    const [one, first] = [this.list(source), this.firstVisible(source)];
+    const seq = first === undefined ? one.more_after && one.messages[one.messages.length >> 1].seq : Math.min(first + PAGE / 2 - BEFORE_NEW, one.loaded_upto);
+    return seq ? `around=${seq}` : '';
   }
 
-  after(label) {
-    const one = this.app.store.conversation(label);
-    if (!one.is_loaded || !one.more_after || one.messages.length === 0 || this.app.closed.has(label)) return null;
+  before(source) {
+    const one = this.list(source);
+    if (!one.is_loaded || !one.more_before || one.messages.length === 0 || this.app.closed.has(source)) return null;
+    return this.once(`before ${source}`, () => this.load(source, `before=${one.messages[0].seq}`, 'before'));
+  }
+
+  after(source) {
+    const one = this.list(source);
+    if (!one.is_loaded || !one.more_after || one.messages.length === 0 || this.app.closed.has(source)) return null;
     const last = one.messages[one.messages.length - 1].seq;
-    return this.once(`after ${label}`, () => this.load(label, `after=${last}`, 'after'));
+    return this.once(`after ${source}`, () => this.load(source, `after=${last}`, 'after'));
   }
 
-  newest(label) {
-    return this.once(`newest ${label}`, () => this.load(label, '', 'fresh'));
+  newest(source) {
+    return this.once(`newest ${source}`, () => this.load(source, '', 'fresh'));
   }
 
-  ask(label, query) {
+  /** @param {Source} source @param {string} query */
+  ask(source, query, limit = PAGE) {
     const { api, store: { cache } } = this.app;
     const { generation } = cache;
-    const request = api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}${api.is_rich ? '&collapsed=true' : ''}`);
+    const [label, filter] = typeof source === 'string' ? [source, api.is_rich ? '&collapsed=true' : ''] : [source.label, `&thread=${source.seq}`];
+    const request = api.get(`${address(label)}/messages?limit=${limit}${query && `&${query}`}${filter}`);
     const asked = cache.loadPage(request).then((page) => ({ ...page, generation }));
     // The caller that awaits the answer gets the error.
     asked.catch(() => {});
     return asked;
   }
 
-  /** @param {Promise<any> | null} [asked] it was asked for already */
-  async load(label, query, how, asked = null) {
+  /** @param {Source} source @param {Promise<any> | null} [asked] it was asked for already */
+  async load(source, query, how, asked = null) {
     const { store } = this.app;
+    const is_thread = typeof source !== 'string';
     try {
-      const page = await (asked ?? this.ask(label, query));
+      const page = await (asked ?? this.ask(source, query));
+      // Replying and following need the root, whichever page is shown.
+      if (is_thread && how === 'fresh' && page.more_before) [source.first] = (await this.ask(source, `around=${source.seq}`, 1)).items;
       if (store !== this.app.store) return;
       this.app.people.hear(page.items);
-      store.history(label, page, how, Number(new URLSearchParams(query).get(how)));
-      if (page.generation !== store.cache.generation) store.conversation(label).is_stale = true;
-      this.app.closed.delete(label);
+      const from = Number(new URLSearchParams(query).get(how));
+      if (is_thread) source.history(page, how, from);
+      else store.history(source, page, how, from);
+      if (page.generation !== store.cache.generation) this.list(source).is_stale = true;
+      this.app.closed.delete(source);
       this.app.settle();
     } catch (error) {
       if (store !== this.app.store) return;
-      if ([403, 404, 422].includes(error.status)) this.app.closed.set(label, reason(error));
-      else this.app.toast(error);
+      if (!is_thread && [403, 404, 422].includes(error.status)) this.app.closed.set(source, reason(error));
+      else if (is_thread || source === this.app.route.label) this.app.toast(error);
       // A view that still shows the conversation asks again as soon as this pause is over.
       if (how !== 'fresh') await pause(AGAIN_MS);
     }

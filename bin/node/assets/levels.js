@@ -22,7 +22,10 @@ const LEVEL_16 = 16;
  * list of reactions, and making a channel private.
  */
 const LEVEL_17 = 17;
-/** Changing a channel only if it has a given id, and taking a channel that is made private off all invites. */
+/**
+ * Changing a channel only if it has a given id, taking a channel that is made private off all invites, and marking replies
+ * as unread.
+ */
 const LEVEL_18 = 18;
 
 /** @param {import('./app.js').App} app */

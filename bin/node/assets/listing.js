@@ -37,6 +37,19 @@ export class Listing {
     this.timer ??= setTimeout(() => this.refresh(), Math.max(wait_ms, rest_ms));
   }
 
+  /** Takes the whole list. @param {any[]} items @param {number} [asked] the store's tick when it was requested */
+  take(items, asked) {
+    const { app } = this;
+    app.store.setConversations(items, asked);
+    this.is_loaded = true;
+    // A composer may still show the draft under a name that now belongs to another channel.
+    for (const conversation of app.drafts.followRenames(items)) app.dispatch({ type: 'discarded', conversation });
+    app.outbox.followRenames();
+    for (const item of items) app.closed.delete(item.conversation);
+    app.settle();
+    app.tell();
+  }
+
   /** @returns {Promise<true | undefined>} true if the list was loaded */
   async refresh() {
     const { app } = this;
@@ -58,14 +71,7 @@ export class Listing {
         if (after === '' && page.next && !this.is_loaded) store.setConversations(items, asked);
         after = page.next ? `&after=${page.next}` : null;
       } while (after !== null);
-      store.setConversations(items, asked);
-      this.is_loaded = true;
-      // A composer may still show the draft under a name that now belongs to another channel.
-      for (const conversation of app.drafts.followRenames(items)) app.dispatch({ type: 'discarded', conversation });
-      app.outbox.followRenames();
-      for (const item of items) app.closed.delete(item.conversation);
-      app.settle();
-      app.tell();
+      this.take(items, asked);
       return true;
     } catch (error) {
       if (app.screen !== 'main' || store !== app.store) return;

@@ -28,6 +28,8 @@ export class Notices {
     this.onSay = (/** @type {string} */ _text) => {};
     /** Called for a message that notifies the user while they look at another conversation. @type {(message: any, title: string, text: string) => void} */
     this.onArrival = () => {};
+    /** Set by the view: whether the list in which a message arrives is attended. @type {(message: any) => boolean} */
+    this.isShown = () => false;
     this.is_declined = answered();
     this.look();
   }
@@ -88,8 +90,8 @@ export class Notices {
     const is_direct = one.label.startsWith('@');
     const title = is_direct ? from : t('notice.in', { name: from, place: visible(one.people.length > 0 ? app.called(one.label) : one.label) });
     const text = visible(inLine(message, (name) => app.people.called(name)));
-    const is_open = app.route.label === one.label && (!message.thread_only || app.route.thread === message.thread);
-    if (isSeen()) {
+    if (app.attention.isPresent) {
+      const is_open = this.isShown(message);
       if (is_open || is_wanted) this.onSay(`${is_open ? from : title}: ${text}`);
       if (!is_wanted || is_open || this.isPaused()) return;
       this.onArrival(message, title, text);
@@ -101,7 +103,7 @@ export class Notices {
     const unsubscribe = app.onFrame((frame) => (is_deleted ||= frame.type === 'deleted' && frame.message.id === message.id));
     await pause(WAIT_MS);
     unsubscribe();
-    if (app.store.me !== me || isSeen() || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
+    if (app.store.me !== me || app.attention.isPresent || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
     // The permission may have been withdrawn since it was last read.
     await once(message.id, () => (playTone(), this.is_on && showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look())));
   }
@@ -118,14 +120,9 @@ export class Notices {
 
   /** Announces a reminder, or a scheduled message that was not sent. */
   alert(notification) {
-    if (isSeen()) this.app.toast([notification.title, [...notification.body].slice(0, TOAST_CHARS_MAX).join('')].filter(Boolean).join(': '));
+    if (this.app.attention.isPresent) this.app.toast([notification.title, [...notification.body].slice(0, TOAST_CHARS_MAX).join('')].filter(Boolean).join(': '));
     else if (!this.isSilent()) once(notification.message, () => showNotification(notification).catch(() => this.look()));
   }
-}
-
-/** Does somebody look at this page? */
-function isSeen() {
-  return !document.hidden && document.hasFocus();
 }
 
 /** Done by the first window that comes to it. */

@@ -52,6 +52,8 @@ export class Outbox {
     this.tabs.onmessage = ({ data: key }) => (key === null ? this.sync() : app.files.removedElsewhere(key));
     // A tab may be closed while its message is only in the journal.
     addEventListener('storage', ({ key, newValue }) => newValue && key?.startsWith(JOURNAL_PREFIX) && setTimeout(() => this.sync(), RETRY_MS));
+    // Another tab may have attached a file to a draft.
+    addEventListener('focus', () => this.isOpen && this.isLoaded && app.files.restore(this.messages.flatMap(({ uploads }) => uploads), true));
     addEventListener('beforeunload', (event) => this.isAtRisk && event.preventDefault());
   }
 
@@ -99,7 +101,7 @@ export class Outbox {
     }
     this.adoptJournal();
     const key = app.ids.next();
-    const origin = { key, owner, first_to: to, cluster: app.pulse.cluster?.cluster, conversation_id: app.store.conversations.get(to)?.id, uploads: uploads.map((it) => it.key) };
+    const origin = { key, owner, first_to: to, cluster: (app.pulse.cluster ?? app.snapshots.shown)?.cluster, conversation_id: app.store.conversations.get(to)?.id ?? app.channels.get(to)?.id, uploads: uploads.map((it) => it.key) };
     const message = Object.assign(app.store.enqueue(to, wellFormed(text), key, app.clock.now(), reply_to, [], thread_only), origin);
     if (writeJournal(toRecord(message))) this.journaled.set(key, fingerprint(message));
     if (app.is_connected) this.checkedAt.set(message, Date.now());

@@ -7,6 +7,8 @@ export class People {
     this.known = new Map();
     /** Whether every account is in `known`. */
     this.is_complete = false;
+    /** The display names in a snapshot, which stand in until the accounts are loaded. @type {Map<string, string>} */
+    this.remembered = new Map();
   }
 
   /** An account, as nodes tell of it. */
@@ -32,7 +34,7 @@ export class People {
   /** What people call an account. @param {string} name with or without `@` */
   called(name) {
     const bare = name.replace(/^@/, '');
-    return this.known.get(bare)?.display_name || bare;
+    return (this.known.has(bare) || this.is_complete ? this.known.get(bare)?.display_name : this.remembered.get(bare)) || bare;
   }
 
   /** @param {string} name with or without `@` */

@@ -15,7 +15,12 @@ const PROBE_PAUSE_MS = 1_000;
 
 /** @param {App} app */
 export async function resumeSession(app) {
+  if (app.signingOut.isPending) {
+    app.leave('');
+    return app.signingOut.retry();
+  }
   for (;;) {
+    const { session } = app.api;
     try {
       // A reset link is for somebody who has forgotten their password, so no session is resumed.
       if (app.ticket?.kind !== 'reset' && (await app.api.resume())) await app.auth.resume();
@@ -24,11 +29,13 @@ export async function resumeSession(app) {
     } catch (error) {
       const unsent = await countUnsent();
       const unsentNote = unsent > 0 ? t('offline.unsent', { n: unsent }) : '';
-      if (await signInThroughOtherNodes(app, unsentNote)) return;
+      // The session changes if the user signs out while a snapshot is shown.
+      if (session !== app.api.session || (await signInThroughOtherNodes(app, unsentNote))) return;
       app.notice = t('again.soon', { why: reason(error) });
       app.tell();
       showNotes(app, h('p', {}, `${t('offline.history')} ${unsentNote}`));
       await pause(PROBE_PAUSE_MS);
+      if (session !== app.api.session) return;
     }
   }
 }

@@ -8,7 +8,7 @@
 //   before it to the same conversation.
 // - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
-import { continues, indexOfSeq, newConversation } from './conversation.js';
+import { continues, indexOfSeq, mergePage, newConversation } from './conversation.js';
 import { MessageCache, withoutAccount } from './message_cache.js';
 
 /** After so many tries that left its fate open, whoever wrote a message is told why it waits. */
@@ -218,25 +218,7 @@ export class Store {
     if (!continues(one, page.items, how, from)) return;
     const items = page.items.map((item) => this.cache.put(item));
     for (const item of items) this.adopt(item);
-    if (how === 'fresh' || one.messages.length === 0) {
-      one.messages = items;
-      one.begun.clear();
-      one.more_before = page.more_before;
-      one.more_after = page.more_after;
-      one.is_loaded = true;
-      one.is_stale = false;
-    } else if (how === 'before') {
-      const first = one.messages[0].seq;
-      one.begun.add(first);
-      one.messages = [...items.filter((it) => it.seq < first), ...one.messages];
-      one.more_before = page.more_before;
-    } else {
-      const last = one.messages[one.messages.length - 1].seq;
-      one.messages = [...one.messages, ...items.filter((it) => it.seq > last)];
-      one.more_after = page.more_after;
-      // Newer messages do not repair an edit or a deletion that was missed meanwhile.
-      if (one.is_stale === 'behind') one.is_stale = false;
-    }
+    mergePage(one, { ...page, items }, how);
     const newest = one.messages[one.messages.length - 1];
     if (how !== 'before') one.loaded_upto = Math.max(newest?.seq ?? 0, one.more_after ? 0 : (page.last_seq ?? 0));
     if (newest && !one.more_after && one.loaded_upto >= one.last_seq) {

@@ -63,7 +63,7 @@ export class Talk {
   /** The thread that is to be seen. @param {string} label @param {number | undefined} seq */
   open(label, seq) {
     if (seq === undefined || !this.can('threads')) this.thread = null;
-    else if (this.thread?.label !== label || this.thread.seq !== seq) this.thread = new Thread(this.app, label, seq);
+    else if (this.thread?.label !== label || this.thread.seq !== seq) this.app.histories.openThread((this.thread = new Thread(this.app, label, seq)));
     return this.thread;
   }
 
@@ -95,7 +95,7 @@ export class Talk {
   /** The message that is answered, as soon as it is known. @param {string} label @param {string} id */
   original(label, id) {
     const isIt = (it) => it.id === id;
-    const near = this.app.store.conversations.get(label)?.messages.find(isIt) ?? this.thread?.messages.find(isIt);
+    const near = this.app.store.conversations.get(label)?.messages.find(isIt) ?? [...(this.thread?.messages ?? []), this.thread?.first ?? {}].find(isIt);
     if (near || this.held.has(id)) return near ?? this.held.get(id);
     this.hold(id, undefined);
     this.load(id).then(
@@ -129,7 +129,8 @@ export class Talk {
     this.generation = cache.generation;
     if (is_outdated) this.held.clear();
     // `onMember` handles the thread whose own conversation was joined or left.
-    if ((is_outdated && type !== 'member') || (type === 'ready' && this.thread?.has_failed)) this.thread?.load();
+    if (is_outdated && type !== 'member') this.thread?.missed();
+    if (type === 'ready' && this.thread?.is_loaded === false) this.app.histories.openThread(this.thread);
   }
 
   /** Goes to a message, wherever it is. @param {string} id */

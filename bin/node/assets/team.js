@@ -92,6 +92,18 @@ export class Team {
     app.kept.load().then(() => (app.tell(), app.email.savePreferences()), () => this.asked.delete('kept'));
   }
 
+  /** Loads the user's own account, which comes with the team's name. */
+  learnMe() {
+    const { api, guests, people } = this.app;
+    api.get('/v1/me').then((me) => {
+      people.learn(me);
+      this.given_name = me.team ?? this.given_name;
+      this.call_url = me.call_url ?? '';
+      guests.learnRole(me);
+      this.app.tell();
+    }, () => {});
+  }
+
   /** Loads the channels and users again. */
   reload() {
     for (const kind of ['channels', 'users']) this.asked.delete(kind);

@@ -1,10 +1,12 @@
-// A thread: what began it, and all answers, those to answers too.
+// A thread: what began it, and all answers, those to answers too. It has the fields of a conversation, so that
+// `Histories` loads both and `Reader` reads both.
 
-import { address } from './histories.js';
+import { continues, indexOfSeq, mergePage } from './conversation.js';
 
-const PAGE = 200;
-/** Of a longer thread the newest answers are held. */
-const PAGES_MAX = 5;
+/** The latest replies that are kept for a page that was read before they were written. */
+export const ARRIVED_MAX = 200;
+
+let opened = 0;
 
 export class Thread {
   /** @param {import('./app.js').App} app @param {string} label @param {number} seq of what began it */
@@ -12,50 +14,90 @@ export class Thread {
     this.app = app;
     this.label = label;
     this.seq = seq;
-    /** By their places. @type {Map<number, any>} */
-    this.held = new Map();
+    this.number = opened += 1;
+    /** With replies that were deleted after they were loaded. @type {import('./store.js').Message[]} */
+    this.messages = [];
+    /** @type {Set<number>} */
+    this.begun = new Set();
+    this.more_before = false;
+    this.more_after = false;
+    this.loaded_upto = 0;
     this.is_loaded = false;
-    this.load();
+    this.is_stale = false;
+    /** Marked as unread; it stays so until it is opened again. */
+    this.is_left = false;
+    /** @type {import('./store.js').Message[]} */
+    this.arrived = [];
+    /** The root, which a long thread shows without having loaded its first page. @type {any} */
+    this.first = undefined;
   }
 
-  async load() {
-    const { app, label, seq } = this;
-    this.has_failed = false;
-    try {
-      let before = '';
-      // A reload replaces what was held, but not what arrives meanwhile.
-      const outdated = new Set(this.held.keys());
-      for (let page = 0; page < PAGES_MAX && before !== null; page += 1) {
-        const { items, more_before } = await app.store.cache.loadPage(app.get(`${address(label)}/messages?thread=${seq}&limit=${PAGE}${before}`));
-        app.people.hear(items);
-        for (const item of items) {
-          this.held.set(item.seq, item);
-          outdated.delete(item.seq);
-        }
-        before = more_before && items.length > 0 ? `&before=${items[0].seq}` : null;
-      }
-      for (const at of outdated) this.held.delete(at);
-      this.is_loaded = true;
-    } catch (error) {
-      this.has_failed = true;
-      app.toast(error);
-    }
-    app.tell();
+  /** Names its requests. Each opening has its own, because frames are missed while it is closed. */
+  toString() {
+    return `thread ${this.number}`;
+  }
+
+  get status() {
+    return this.app.followed.get(this.label, this.seq);
+  }
+
+  /** Only a follower has a read marker. */
+  get is_member() {
+    return this.status !== undefined;
+  }
+
+  get unread() {
+    return this.status?.unread ?? 0;
+  }
+
+  get read_upto() {
+    return this.status?.read_upto ?? 0;
+  }
+
+  get last_seq() {
+    return this.status?.last_seq ?? 0;
   }
 
   /** What began it, as soon as it is known. */
   get root() {
-    return this.held.get(this.seq) ?? this.app.store.find(this.label, this.seq);
+    return this.first ?? this.app.store.find(this.label, this.seq);
   }
 
-  /** All of it that can be read, in order. */
-  get messages() {
-    const all = [...this.held.values()].filter((one) => one.seq === this.seq || !one.deleted);
-    return all.sort((one, other) => one.seq - other.seq);
+  /** The loaded messages that can be read. */
+  get readable() {
+    return this.messages.filter((one) => one.seq === this.seq || !one.deleted);
+  }
+
+  /** Takes a page, as `Store.history` does. @param {any} page @param {'fresh' | 'before' | 'after'} how @param {number} [from] */
+  history(page, how, from) {
+    if (!continues(this, page.items, how, from)) return;
+    mergePage(this, page, how);
+    this.first = this.messages[indexOfSeq(this.messages, this.seq)] ?? this.first;
+    if (how === 'before') return;
+    this.loaded_upto = this.messages.at(-1)?.seq ?? 0;
+    const later = this.arrived.filter(({ seq, deleted }) => seq > this.loaded_upto && !deleted);
+    if (later.length === ARRIVED_MAX) this.more_after = true;
+    for (const reply of later) this.insert(reply);
   }
 
   /** A message was written. */
   add(message) {
-    if (message?.conversation === this.label && message.thread === this.seq) this.held.set(message.seq, message);
+    if (message?.conversation !== this.label || message.thread !== this.seq) return;
+    if (!this.arrived.includes(message)) this.arrived = [...this.arrived, message].slice(-ARRIVED_MAX);
+    this.insert(message);
+  }
+
+  /** The acknowledgement of one's own reply can overtake the frame of an earlier one. */
+  insert(reply) {
+    const index = this.messages.findLastIndex(({ seq }) => seq <= reply.seq);
+    if (!this.is_loaded || this.more_after || index < 0 || this.messages[index].seq === reply.seq) return;
+    this.messages.splice(index + 1, 0, reply);
+    this.loaded_upto = Math.max(this.loaded_upto, reply.seq);
+  }
+
+  /** Frames were missed. */
+  missed() {
+    this.is_stale = true;
+    this.arrived = [];
   }
 }

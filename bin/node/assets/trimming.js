@@ -1,4 +1,4 @@
-// Bounds the messages that the page holds of one conversation. The others load again when the user scrolls to them.
+// Bounds the messages that the page holds of one conversation or thread. The others load again when the user scrolls to them.
 
 /** The messages that remain after a trim, and how many more are held before the next. */
 const MESSAGES_KEPT = 200;
@@ -8,7 +8,7 @@ export const MESSAGES_HELD_MAX = MESSAGES_KEPT + SURPLUS;
 export const IN_USE_DISTANCE_MAX = 2_000;
 
 /**
- * @param {import('./conversation.js').Conversation} conversation
+ * @param {import('./conversation.js').MessageRange} conversation
  * @param {number} [center] the seq that the user looks at
  * @param {() => number[]} [inUse] returns the seqs that must stay
  * @param {number} [kept]

@@ -48,6 +48,6 @@ async function refresh(app, label) {
   // After a gap, the view loads the rest page by page.
   if (page.more_before && page.first > last) one.more_after = true;
   else store.history(label, page, 'after', last);
-  if (hasNews) await Promise.all([app.channelNotices.load(label), app.talk.thread?.load()]);
+  if (hasNews) await Promise.all([app.channelNotices.load(label), app.talk.thread && app.histories.reload(app.talk.thread)]);
   app.tell();
 }

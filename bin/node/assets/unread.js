@@ -2,6 +2,7 @@
 
 import { isDirect } from './conversation.js';
 import { hasFollowLevel } from './levels.js';
+import { t } from './words.js';
 
 /** @typedef {import('./app.js').App} App */
 
@@ -58,12 +59,12 @@ export function totals(app, except) {
 
 /**
  * @param {App} app
- * @param {string} label
+ * @param {import('./histories.js').Source} source
  */
-export function markRead(app, label) {
-  const conversation = app.store.conversation(label);
-  conversation.is_left = false;
-  app.seen(label, conversation.last_seq);
+export function markRead(app, source) {
+  const list = app.histories.list(source);
+  list.is_left = false;
+  app.seen(source, list.last_seq);
   app.tell();
 }
 
@@ -97,10 +98,35 @@ export async function markUnread(app, { id, conversation: label, seq }) {
 }
 
 /**
+ * Marks a reply and all later ones as unread in their thread, and follows that.
+ * @param {App} app
+ * @param {import('./store.js').Message} reply
+ */
+export async function markReplyUnread(app, { id, conversation, thread: root }) {
+  const { followed } = app;
+  const open = followed.opened(conversation, root) ?? { is_left: false };
+  const { is_left } = open;
+  // As in a conversation, no read marker may overlap the request.
+  open.is_left = true;
+  await followed.marks.hurry();
+  followed.marks.forget(followed.get(conversation, root)?.id ?? '');
+  try {
+    await app.api.post(`/v1/threads/${id}/unread`);
+  } catch (error) {
+    open.is_left = is_left;
+    throw error;
+  } finally {
+    // If a marker has failed, the page is ahead of the nodes, and they send no event.
+    followed.reload();
+  }
+}
+
+/**
  * Marks every conversation and followed thread as read.
  * @param {App} app
  */
 export async function markAllRead(app) {
+  if (app.snapshots.shown) return app.toast(t('snapshot.offline'));
   const conversations = app.store.list();
   for (const conversation of conversations) conversation.is_left = false;
   app.activity.markAdditionsRead();

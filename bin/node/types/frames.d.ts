@@ -8,7 +8,7 @@ type Keys<Union> = Union extends unknown ? keyof Union : never;
 export type Exclusive<Union, All = Union> = Union extends unknown ? Union & { [Key in Exclude<Keys<All>, keyof Union>]?: undefined } : never;
 
 /** Events of the web client itself, which reach the same listeners. */
-type LocalFrame = { type: 'renamed'; conversation: string; label: string } | { type: 'discarded'; conversation: string } | { type: 'new_day' };
+type LocalFrame = { type: 'renamed'; conversation: string; label: string } | { type: 'discarded'; conversation: string } | { type: 'drafts'; keys: string[] } | { type: 'new_day' };
 
 export type Frame = Exclusive<ServerFrame | DigestFrame | PresenceFrame | LocalFrame>;
 

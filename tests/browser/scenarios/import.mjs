@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
+import { inspect } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
-import { violations } from "./access.mjs";
 
 const OLD = "2019-03-14T09:00:00Z";
 const EXPLANATION = /imported this message from another chat service/;
@@ -78,24 +78,28 @@ async function seesImportRunning(ann) {
 async function seesHistory(ann, owner) {
   await ann.sees("just before the move");
   assert.match(await ann.at("date-separator").first().innerText(), /14 March 2019/);
-  assert.equal(await ann.at("message-time").first().innerText(), "14 Mar 2019, 09:00");
+  assert.equal(await ann.at("message-time").first().innerText(), "09:00");
+  await ann.at("message").first().hover();
+  assert.match(await ann.at("message-time").first().getAttribute("title"), EXPLANATION);
   assert.equal((await owner.must("GET", "/v1/me")).unread, 0);
   await ann.at("composer").press("Enter");
   await ann.seesSent("after the move");
   const native = ann.message("after the move");
   await native.getByTestId("message-author").waitFor();
-  assert.equal(await native.getByTestId("imported-tag").count(), 0);
 
-  const tag = ann.message("just before the move").getByRole("button", { name: "Imported" });
-  assert.match(await tag.getAttribute("title"), EXPLANATION);
-  await tag.press("Enter");
-  await ann.at("imported-note").getByText(EXPLANATION).press("Escape");
+  // One line separates the imported messages from the others.
+  const line = ann.at("messages").getByRole("button", { name: "End of the imported history" });
+  const tops = await Promise.all([ann.message("just before the move"), line, native].map(async (row) => (await row.boundingBox()).y));
+  assert.deepEqual(tops, tops.toSorted((one, other) => one - other));
+  await line.press("Enter");
+  await ann.at("imported-note").getByText("imported the messages above").press("Escape");
   await ann.at("imported-note").waitFor({ state: "detached" });
   await ann.page.locator('.reaction.missing[data-emoji=":party-parrot:"]').waitFor();
 
   await ann.page.locator('[data-deleted="true"]').getByTestId("replies").click();
-  await ann.at("thread").getByTestId("message").filter({ hasText: "an orphaned reply" }).getByTestId("imported-tag").waitFor();
-  assert.deepEqual(await violations(ann, "imported messages"), []);
+  await ann.at("thread").getByText("an orphaned reply").waitFor();
+  await ann.at("thread").getByTestId("imported-tag").waitFor();
+  await inspect(ann, "imported");
   await ann.open("@ben");
   await ann.page.getByText("No messages with Ben Old yet.").waitFor();
   await ann.open("#general-old");
@@ -123,7 +127,7 @@ async function comesBack(phone) {
   await phone.page.goto(`${phone.url}/#/c/general`);
   await phone.sees("after the move");
   await eventually("the draft has left", async () => (await phone.at("composer").inputValue()) === "");
-  await phone.message("just before the move").getByTestId("imported-tag").tap();
+  await phone.at("messages").getByTestId("imported-tag").tap();
   await phone.at("imported-note").getByText("Chat-Dienst").press("Escape");
   await phone.at("back").first().click();
   await phone.unread("#general", 0);

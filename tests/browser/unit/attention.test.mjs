@@ -25,7 +25,7 @@ function storeWith(items, last_seq, more_before = false) {
 }
 
 function appWith(store, get) {
-  return { store, get, tell() {}, pulse: { cluster: { level: 9 } }, route: { label: LABEL } };
+  return { store, get, tell() {}, pulse: { cluster: { level: 9 } }, route: { label: LABEL }, talk: { thread: null } };
 }
 
 test("thread-only replies update their root, and are neither shown nor unread in the conversation", () => {

@@ -23,3 +23,16 @@ test("detached drafts are discarded if their channel is gone", () => {
   drafts.followRenames([{ id: "9", conversation: "#general" }]);
   assert.deepEqual([...drafts.keys()], ["#general", "#general|id"]);
 });
+
+test("another tab's change replaces neither what is being typed nor a text that is too long to be stored", () => {
+  const items = new Map();
+  globalThis.localStorage = { getItem: (key) => items.get(key) ?? null, setItem: items.set.bind(items), removeItem: items.delete.bind(items) };
+  const [one, other] = [new Drafts(), new Drafts()];
+  for (const tab of [one, other]) tab.open("ann");
+  one.set("#long", "x".repeat(600_000)).hurry();
+  one.set("#typed", "mine");
+  other.set("#typed", "theirs").set("#new", "new").hurry();
+  one.hurry();
+  other.pull();
+  assert.deepEqual([one.get("#long").length, one.get("#new"), other.get("#typed")], [600_000, "new", "mine"]);
+});

@@ -39,7 +39,7 @@ test("a message waits for a predecessor that it does not name, or that is not re
 test("a full outbox refuses a message", () => {
   globalThis.addEventListener = () => {};
   const toasts = [];
-  const outbox = new Outbox({ store: new Store(), ids: { next: () => crypto.randomUUID() }, clock: Date, pulse: {}, toast: (text) => toasts.push(text) });
+  const outbox = new Outbox({ store: new Store(), ids: { next: () => crypto.randomUUID() }, clock: Date, pulse: {}, snapshots: { shown: null }, channels: new Map(), toast: (text) => toasts.push(text) });
   outbox.tabs.close();
   const added = Array.from({ length: OUTBOX_MAX + 1 }, () => outbox.add({ to: "#ops", text: "hello" }));
   assert.deepEqual([added.indexOf(false), toasts.length], [OUTBOX_MAX, 1]);

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { Place } from "../../../bin/node/assets/view/place.js";
 
 function listAtItsEnd() {
-  const scroller = Object.assign(new EventTarget(), { scrollHeight: 2_000, clientHeight: 600, scrollTop: 0 });
-  const place = new Place(scroller, null, () => {});
+  const scroller = Object.assign(new EventTarget(), { scrollHeight: 2_000, clientHeight: 600, scrollTop: 0, getBoundingClientRect: () => ({ top: 0 }) });
+  const place = new Place(scroller, { getElementsByClassName: () => [] }, () => {});
   place.put(1_400);
   return { scroller, place };
 }

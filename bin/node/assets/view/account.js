@@ -15,6 +15,7 @@ import { PasswordForm } from './password_form.js';
 import { Profile } from './profile.js';
 import { PushPanel } from './push.js';
 import { SecurityPanel } from './security.js';
+import { SnapshotChoice } from './snapshot_choice.js';
 import { Tabs } from './tabs.js';
 import { themeChoice } from './theme.js';
 import { assistantPanel } from './assistant.js';
@@ -40,8 +41,9 @@ export class AccountView {
     this.sessions = h('ul', { class: 'cards' });
     this.security = new SecurityPanel(app, () => this.load());
     this.password = new PasswordForm(app, () => this.load());
+    this.snapshot = new SnapshotChoice(app);
     const sections = {
-      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice(), themeChoice()],
+      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice(), themeChoice(), this.snapshot.element],
       notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.assistant, this.tokens.element, this.export.element, this.danger()],
@@ -129,6 +131,7 @@ export class AccountView {
     this.tokens.update();
     show(this.assistant, hasLevel17(this.app) && !this.app.team.is_guest);
     this.export.update();
+    this.snapshot.update();
     show(this.hiding, hasFollowLevel(this.app));
     this.offline.checked = this.app.kept.items.get('presence') === 'hidden';
     if (this.who.dataset.name !== `${name} ${called}`) {
@@ -154,7 +157,7 @@ export class AccountView {
   async signOut() {
     const { drafts, store, files } = this.app;
     const has_unsent = drafts.labels().size + store.outbox.length + files.uploads.length > 0;
-    if (!has_unsent || (await confirm({ title: t('account.out.ask'), text: t('account.out.text'), act: t('account.out') }))) await this.app.signOut();
+    if (!has_unsent || (await confirm({ title: t('account.out.ask'), text: t('account.out.text'), act: t('account.out') }))) await this.app.signingOut.signOut();
   }
 
   async load() {

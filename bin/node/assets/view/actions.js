@@ -17,7 +17,7 @@ export class Actions {
   /**
    * @param {any} list its lines are messages, which know their `row`
    * @param {Record<string, (message: any, is_mine: boolean) => void>} on
-   * @param {() => {may_remove: boolean, may_write: boolean, may_start: boolean, may_remind: boolean, may_follow: boolean, follows: (message: any) => boolean, can: (what: string) => boolean, saved: Set<string>, is_thread?: boolean}} rights
+   * @param {() => {may_remove: boolean, may_write: boolean, may_start: boolean, may_remind: boolean, may_mark_replies: boolean, may_follow: boolean, follows: (message: any) => boolean, can: (what: string) => boolean, saved: Set<string>, is_thread?: boolean}} rights
    * @param {() => import('../people.js').People} people
    */
   constructor(list, on, rights, people) {
@@ -59,7 +59,7 @@ export class Actions {
     this.at = line;
     const { message, is_mine } = line.row;
     const stamp = line.querySelector('.stamp');
-    if (stamp) stamp.title = wholeTime(new Date(stamp.dateTime));
+    if (stamp) stamp.title = wholeTime(new Date(stamp.dateTime)) + (message?.imported ? `\n${t('import.explanation')}` : '');
     if (!message || message.deleted) {
       this.element.remove();
       return;
@@ -95,12 +95,12 @@ export class Actions {
   /** What is done seldom. */
   items(message, is_mine) {
     const item = (sign, name, text, act) => ({ sign, text, testid: name, act: () => act(message, is_mine) });
-    const { can, saved, is_thread, may_follow, may_start, may_remind, follows } = this.rights();
+    const { can, saved, is_thread, may_follow, may_start, may_remind, may_mark_replies, follows } = this.rights();
     const talk = [
       can('threads') && !is_thread && item('thread', 'thread', t('message.thread'), this.on.thread),
       may_start && may_follow && !is_thread && item('reply', 'quote-reply', t('message.quote'), this.on.quote),
       may_follow && item('bell', 'follow', t(follows(message) ? 'thread.unfollow' : 'thread.follow'), this.on.follow),
-      can('unread') && !is_mine && !message.thread_only && item('unread', 'unread-again', t('message.unread'), this.on.unread),
+      can('unread') && !is_mine && (may_mark_replies || !message.thread_only) && item('unread', 'unread-again', t('message.unread'), this.on.unread),
       can('pins') && item('pin', 'pin', t(message.pinned ? 'message.unpin' : 'message.pin'), this.on.pin),
       can('saved') && item('save', 'save', t(saved.has(message.id) ? 'message.unsave' : 'message.save'), this.on.save),
       may_remind && item('clock', 'remind', t('scheduled.remind'), this.on.remind),

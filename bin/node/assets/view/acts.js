@@ -1,9 +1,9 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
-import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
+import { hasFollowLevel, hasLevel18, hasScheduleLevel } from '../levels.js';
 import { messageLink } from '../message_links.js';
 import { placeOf, threadPath } from '../route.js';
-import { markUnread } from '../unread.js';
+import { markReplyUnread, markUnread } from '../unread.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
@@ -22,7 +22,7 @@ export function acts(app, composer, lead) {
   const take = async (text, told) => {
     if (await toClipboard(text)) app.toast(t(told));
   };
-  const thread = ({ conversation, thread, seq }) => (location.hash = threadPath(conversation, thread ?? seq));
+  const thread = ({ conversation, thread, seq }) => (app.snapshots.shown ? app.toast(t('snapshot.offline')) : (location.hash = threadPath(conversation, thread ?? seq)));
   const quote = (message) => rights(app, message.conversation).may_write && composer.startReply(message);
   return {
     lead,
@@ -42,6 +42,7 @@ export function acts(app, composer, lead) {
     react: (message, emoji) => app.talk.react(message, emoji),
     thread,
     unread: (message) => message.thread_only || tried(markUnread(app, message)),
+    unreadReply: (/** @type {any} */ message) => tried(markReplyUnread(app, message)),
     pin: (message) => tried(app.talk.pin(message)),
     save: (message) => tried(app.talk.save(message)),
     files: (files) => shown(files, app),
@@ -79,5 +80,5 @@ export function rights(app, label) {
   const follows = (message) => app.followed.get(label, message.thread ?? message.seq) !== undefined;
   const may_write = is_open && !app.gone.has(label);
   const may_start = channel?.posting !== 'moderators' || team.mayRun(channel);
-  return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: hasScheduleLevel(app), may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
+  return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: hasScheduleLevel(app), may_mark_replies: hasLevel18(app), may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
 }

@@ -5,7 +5,7 @@
 import { h, say, set, show } from '../dom.js';
 import { headline } from '../findings.js';
 import { standing, standsHow } from '../standing.js';
-import { t } from '../words.js';
+import { locale, t } from '../words.js';
 
 /** A node that dies is followed by the next within this time, and nobody needs to hear of it. */
 const SILENT_MS = 1_000;
@@ -30,7 +30,7 @@ export class Banner {
   update() {
     const { app } = this;
     const { state, node, cluster } = app.pulse;
-    set(this.element, 'href', !app.team.is_guest && '#/cluster');
+    set(this.element, 'href', !app.team.is_guest && !app.snapshots.shown && '#/cluster');
     set(this.element, 'data-state', state);
     set(this.element, 'data-node', node?.id);
     set(this.element, 'data-endpoint', app.live.node);
@@ -63,7 +63,14 @@ function words(state, app) {
     const { cluster } = app.pulse;
     return cluster?.needs?.length > 0 ? t('state.waits', { how: standsHow(cluster) }) : t('state.waiting');
   }
+  if (app.snapshots.shown) return t('snapshot.banner', { age: ago(Date.now() - app.snapshots.shown.contactMs) });
   if (app.fault) return app.fault;
   if (!navigator.onLine) return t('state.offline');
   return t(app.was_connected ? 'state.reconnecting' : 'state.connecting');
+}
+
+/** "5 minutes ago". @param {number} ms */
+function ago(ms) {
+  const [unit, length] = [['day', 86_400_000], ['hour', 3_600_000], ['minute', 60_000]].find(([, it]) => ms >= it) ?? ['second', 1_000];
+  return new Intl.RelativeTimeFormat(locale()).format(-Math.max(1, Math.floor(ms / length)), unit);
 }

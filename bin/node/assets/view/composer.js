@@ -14,6 +14,7 @@ import { continueList, pasteFormatted } from './editing.js';
 import { isInCode } from './field.js';
 import { Hints } from './hints.js';
 import { LongPaste } from './long_paste.js';
+import { confirmPollEdit } from './poll.js';
 import { showTyping } from './presence.js';
 import { sendLater } from './schedule_dialog.js';
 import { Tools } from './tools.js';
@@ -119,6 +120,17 @@ export class Composer {
     // An edit that was never saved is offered again.
     const unsaved = saving.has(this.draft) || drafts.has(`${this.draft}|edit`) ? undefined : drafts.get(`${this.draft}|saving`);
     if (unsaved) drafts.delete(`${this.draft}|saving`);
+    this.fill(unsaved);
+  }
+
+  /** Another tab has changed these drafts. @param {string[]} keys */
+  follow(keys) {
+    if (this.label !== null && ['', '|edit', '|reply'].some((suffix) => keys.includes(this.draft + suffix))) this.fill();
+  }
+
+  /** @param {string} [unsaved] an edit to show in place of the stored one */
+  fill(unsaved) {
+    const { drafts } = this.app;
     const edit = JSON.parse(unsaved ?? drafts.get(`${this.draft}|edit`) ?? 'null');
     this.editing = edit && { id: edit.id, has_files: edit.has_files };
     this.answering = drafts.get(`${this.draft}|reply`) ?? null;
@@ -140,6 +152,8 @@ export class Composer {
     showTyping(this.typing, app, app.presence.typistsIn(label, thread));
     // A draft may have followed a rename since the composer was opened.
     if (this.editing === null && this.input.value === '' && (app.drafts.has(this.draft) || app.drafts.has(`${this.draft}|edit`))) this.restore();
+    // Saving an edit needs the message's votes, also when its page is not loaded.
+    if (this.editing) app.talk.original(label, this.editing.id);
     const original = this.answering === null ? undefined : app.talk.original(label, this.answering);
     if (original === null || original?.deleted) this.answering = null;
     else say(this.answered, original ? t('write.reply', { name: visible(app.people.called(original.author)), text: visible(inLine(original)) }) : '\u2026');
@@ -205,7 +219,8 @@ export class Composer {
   startEditing(message) {
     this.keep();
     this.editing = { id: message.id, has_files: message.files?.length > 0 };
-    this.input.value = message.text;
+    const unconfirmed = JSON.parse(this.app.drafts.get(`${this.draft}|saving`) ?? 'null');
+    this.input.value = unconfirmed?.id === message.id ? unconfirmed.text : message.text;
     this.changed();
     this.input.focus();
     this.app.tell();
@@ -252,6 +267,8 @@ export class Composer {
     this.runner.textChanged();
     this.longPaste.update();
     show(this.bar, this.editing !== null);
+    // The attachments belong to the draft under the edit.
+    show(this.tray.element, this.editing === null);
     this.is_fitted = GROWS;
     this.update();
     const bytes = encoder.encode(this.input.value).length;
@@ -276,7 +293,7 @@ export class Composer {
 
   /** @param {ClipboardEvent} event */
   paste(event) {
-    if (this.editing === null && this.tray.paste(event)) return;
+    if (this.tray.paste(event)) return;
     const formatted = pasteFormatted(this.input, event);
     if (this.editing !== null) return;
     this.longPaste.pasted(formatted ?? event.clipboardData?.getData('text/plain') ?? '');
@@ -330,8 +347,9 @@ export class Composer {
   sendText(is_confirmed = false) {
     const text = this.input.value;
     const { editing, draft } = this;
-    const asked = !editing && !is_confirmed && confirmBroadcast(this, text);
-    if (asked) return void asked.then((is_sure) => is_sure && this.runner.isShown(draft, text) && this.sendText(true));
+    if (editing && (this.app.snapshots.shown || !navigator.onLine)) return this.app.toast(t('snapshot.offline'));
+    const asked = !is_confirmed && (editing ? confirmPollEdit(this.app.talk.original(this.label ?? '', editing.id), text) : confirmBroadcast(this, text));
+    if (asked) return void asked.then((is_sure) => is_sure && (editing ? this.editing?.id === editing.id && this.input.value === text : this.runner.isShown(draft, text)) && this.sendText(true));
     this.preview.sent();
     if (editing) {
       this.save(editing, text);

@@ -1,14 +1,12 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
-// reading stopped; `place` keeps that in sight.
+// reading stopped, which `Reader` sees to.
 
 import { closeConversation, mayClose } from '../closing.js';
-import { dropMessages } from '../conversation.js';
+import { dropMessages, lastOwn } from '../conversation.js';
 import { mayDelete } from '../deletion.js';
-import { h, icon, iconButton, say, set, show } from '../dom.js';
+import { h, iconButton, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
 import { visible } from '../text.js';
-import { rowsInUse, trimMessages } from '../trimming.js';
-import { markRead } from '../unread.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { avatar } from './avatar.js';
@@ -24,12 +22,12 @@ import { NotNotified } from './not_notified.js';
 import { openFileList, openJumpToDate } from './older.js';
 import { PinnedLinks } from './pinned_links.js';
 import { openPins } from './pins_and_saved.js';
-import { Place } from './place.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { BackLink } from './phone_navigation.js';
 import { EphemeralList } from './private_reply.js';
 import { openProfile } from './profile_card.js';
+import { Reader } from './reader.js';
 import { ScheduledBar } from './scheduled_bar.js';
 import { openSectionChoice } from './section_dialogs.js';
 import { StickyDate } from './sticky_date.js';
@@ -37,24 +35,18 @@ import { ThreadView } from './thread.js';
 import { TopicLine } from './topic.js';
 import { PendingNote } from './undo.js';
 
-/** Nearer to the end of what is loaded than this, more is. */
-const NEAR_PX = 500;
-/** No message is lower. */
-const ROW_PX = 22;
-
 export class ConversationView {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
     /** @type {string | null} */
     this.label = null;
-    this.height = innerHeight;
     this.composer = new Composer(app, {
       send: (message) => this.send(message),
-      last: () => this.lastOwn(),
+      last: () => lastOwn(app.store.conversation(this.label ?? ''), this.unsent(), app.store.me?.name),
       up: () => this.log.steps.enter(),
     });
-    const on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.lead(message.seq))), leave: () => this.composer.input.focus() };
+    const on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.reader.lead(message.seq))), leave: () => this.composer.input.focus() };
     this.sign = h('span', { class: 'title-avatar' });
     this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
     this.tag = botTag();
@@ -78,11 +70,10 @@ export class ConversationView {
     this.top = h('p', { class: 'top muted' });
     const attributes = { class: 'messages', 'data-testid': 'messages', 'aria-label': t('talk.log') };
     this.log = new MessageList(app, { label: () => this.label ?? '', composer: this.composer, on, attributes });
-    this.list = this.log.list;
     this.scroller = this.log.element;
     this.scroller.prepend(this.top);
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
-    this.jump = h('button', { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.toEnd() }, icon('down', 18), h('span', {}));
+    this.reader = new Reader(app, this.log, () => this.date.update());
     this.date = new StickyDate(this.scroller, () => this.openDate());
     this.links = new PinnedLinks(app);
     this.foot = h('div', { class: 'closed' });
@@ -106,7 +97,8 @@ export class ConversationView {
       this.links.element,
       this.guests.element,
       this.pending.element,
-      h('div', { class: 'stage' }, this.scroller, this.date.element, this.jump),
+      h('div', { class: 'date-bar' }, this.date.element),
+      this.reader.element,
       this.ephemeral.element,
       this.missed.element,
       this.scheduled.element,
@@ -115,37 +107,22 @@ export class ConversationView {
     );
     this.thread = new ThreadView(app);
     this.element = h('div', { class: 'talk' }, this.pane, this.thread.element);
-    this.place = new Place(this.scroller, this.list, () => this.after());
-    app.histories.firstVisible = (label) => (label === this.label ? this.place.anchor()?.element.row.message?.seq : undefined);
+    app.histories.firstVisible = (source) => [this.reader, this.thread.reader].find((reader) => reader.source === source)?.place.anchor()?.seq;
+    app.notices.isShown = (message) => this.isShown(message);
     this.composer.tray.catch(this.pane);
-    this.reset();
-    new ResizeObserver(() => this.resized()).observe(this.scroller);
   }
 
-  reset() {
-    /** Where reading had stopped when one came; undefined until that is known, null for nowhere. */
-    this.marker = undefined;
-    /** When one came, or came back: what was written before then is new to whoever looks. */
-    this.since_ms = this.app.clock.now();
-    /** The first new message since then has been found. */
-    this.is_marked = false;
-    /** The mark that messages were asked for. */
-    this.sought = -1;
-    /** The place of the message that a link leads to. @type {number | null} */
-    this.target = null;
-    /** The seq at which the loaded messages last reached the end of the conversation. */
-    this.end_seq = Infinity;
-    this.place.reset();
-    show(this.jump, false);
-    show(this.date.element, false);
+  /** Whether a message belongs to the open conversation or thread, and that list is attended. */
+  isShown({ conversation, thread, thread_only }) {
+    return conversation === this.label && ((!thread_only && this.reader.isAttended) || (thread === this.thread.thread?.seq && this.thread.reader.isAttended));
   }
 
   hidden() {
     if (this.label === null) return;
     this.composer.leave();
-    this.thread.update(null);
+    this.thread.update(this.app.talk.open(this.label, undefined));
     this.links.update(null);
-    this.log.clear();
+    this.reader.open(null);
     this.label = null;
   }
 
@@ -159,8 +136,7 @@ export class ConversationView {
     this.links.update(null);
     this.topic.show('');
     this.label = null;
-    this.reset();
-    this.log.clear();
+    this.reader.open(null);
     for (const part of [this.title, this.top]) say(part, '');
     this.sign.replaceChildren();
     delete this.sign.dataset.sign;
@@ -174,10 +150,9 @@ export class ConversationView {
     const label = app.route.label ?? '';
     const is_other = this.label !== label;
     if (is_other) this.begin(label);
-    if (app.route !== this.route) {
-      this.route = app.route;
-      if (app.route.seq) this.lead(app.route.seq);
-    }
+    this.reader.follow(label, 'seq');
+    const thread = app.talk.open(label, app.route.thread);
+    this.makeRoom(thread);
     const one = app.store.conversation(label);
     this.head(label, one);
     this.feet(label, one);
@@ -189,33 +164,19 @@ export class ConversationView {
     this.links.update(one.is_loaded ? label : null);
     this.pending.update(label);
     this.back.update(label);
-    if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
-    const anchor = this.place.anchor();
-    const center = this.center(anchor);
-    // Every new message costs time for each row, so a reader at the end gets little more than a window of them.
-    trimMessages(one, center, () => rowsInUse(this.list), center === undefined ? Math.ceil((this.height + 2 * NEAR_PX) / ROW_PX) : undefined);
-    this.trackEnd(label, one);
-    this.draw(label, one);
-    this.place.settle(anchor);
-    this.after();
+    // A thread opens only once the cluster's level is known, and may then cover the conversation.
+    this.reader.update(app.listing.is_loaded && (app.route.thread === undefined || app.pulse.cluster !== null), (marker) => this.draw(label, one, marker));
     // Behind the drawing, or everything is laid out twice.
     const was_in_thread = this.thread.thread !== null && app.route.thread === undefined;
     if (is_other || was_in_thread) this.composer.focus();
-    this.thread.update(app.talk.open(label, app.route.thread));
+    this.thread.update(thread);
   }
 
-  /** A reader at the end follows a burst page by page, but never follows older history. */
-  trackEnd(label, one) {
-    this.place.has_more = one.more_after;
-    if (one.is_loaded && !one.more_after) this.end_seq = one.loaded_upto;
-    const is_in_history = one.more_after && one.loaded_upto < this.end_seq;
-    if (is_in_history && this.marker !== undefined && !this.app.histories.isLoading(`newest ${label}`)) this.place.is_at_end = false;
-  }
-
-  /** The seq of the message that must stay in sight, unless that is the newest. */
-  center(anchor) {
-    if (this.place.held !== null) return (this.place.is_held ? this.marker : this.target) ?? undefined;
-    return anchor?.element.row.message?.seq;
+  /** Shows or hides the thread's pane before the conversation is read. Its root stays in place as the text wraps. */
+  makeRoom(thread) {
+    if (this.thread.element.hidden === (thread === null)) return;
+    this.reader.place.measure((thread ?? this.thread.thread)?.seq);
+    show(this.thread.element, thread !== null);
   }
 
   /** Channel settings, or the other person's profile. */
@@ -227,9 +188,7 @@ export class ConversationView {
 
   /** Marks the whole conversation as read, and removes the "New messages" line. */
   markRead() {
-    if (this.label === null) return;
-    this.marker = null;
-    markRead(this.app, this.label);
+    this.reader.markRead();
   }
 
   begin(label) {
@@ -238,50 +197,11 @@ export class ConversationView {
     one.is_left = false;
     // It opens at the first unread message or at its end, which these messages may not include.
     if (one.more_after) dropMessages(one);
-    this.reset();
-    this.log.clear();
+    this.reader.open(label);
+    show(this.date.element, false);
     this.app.histories.open(label);
     this.app.activity.opened(label);
     this.composer.use(label);
-  }
-
-  /** Shows a message of this conversation, wherever it is. @param {number} seq */
-  lead(seq) {
-    this.target = seq;
-    this.place.hold(seq);
-    this.app.histories.openAt(this.label ?? '', seq);
-    this.app.tell();
-  }
-
-  /** Finds where reading has stopped: once when one comes, and once whenever one comes back. */
-  mark(label, one) {
-    const is_back = this.app.back_ms > this.since_ms;
-    if (is_back) {
-      this.since_ms = this.app.back_ms;
-      this.is_marked = false;
-    }
-    const newest = one.messages[one.messages.length - 1];
-    const is_live = !one.more_after && Date.parse(newest?.time ?? '') >= this.since_ms;
-    const is_new = one.is_member && one.unread > 0;
-    if (is_new && !this.is_marked && (this.marker === undefined || is_back || !is_live)) {
-      this.is_marked = true;
-      this.marker = one.read_upto;
-      if (this.place.is_at_end && this.place.held === null) this.place.hold();
-    } else if (is_live) {
-      this.place.release();
-    }
-    this.marker ??= null;
-    if (one.is_left) this.marker = one.read_upto;
-    if (this.isSought(one)) {
-      this.sought = this.marker;
-      this.app.histories.openUnread(label);
-    }
-  }
-
-  /** Is the first new message to be shown, and not loaded yet? */
-  isSought(one) {
-    const first = one.messages[0]?.seq ?? 0;
-    return this.place.is_held && this.marker !== null && first > this.marker + 1 && this.sought !== this.marker;
   }
 
   head(label, one) {
@@ -334,7 +254,7 @@ export class ConversationView {
   }
 
   openDate() {
-    openJumpToDate(this.app, this.label ?? '', (seq) => this.lead(seq));
+    openJumpToDate(this.app, this.label ?? '', (seq) => this.reader.lead(seq));
   }
 
   /** The line about the other person of a direct conversation: name and status. */
@@ -348,7 +268,9 @@ export class ConversationView {
   feet(label, one) {
     const { app } = this;
     const channel = app.channels.get(label);
-    const closed = app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : rights(app, label).may_start ? undefined : t('posting.note'));
+    // Nothing would tell this channel from a later one with its name.
+    const is_unknown = app.snapshots.shown !== null && label.startsWith('#') && one.id === undefined;
+    const closed = is_unknown ? t('snapshot.offline') : app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : rights(app, label).may_start ? undefined : t('posting.note'));
     const may_join = label.startsWith('#') && app.listing.is_loaded && !one.is_member && channel && !channel.member && !channel.archived;
     show(this.composer.element, !closed && !may_join);
     show(this.call, !closed && !may_join && app.team.call_url !== '');
@@ -367,10 +289,15 @@ export class ConversationView {
     }
   }
 
-  draw(label, one) {
+  /** The unsent messages that this list shows. */
+  unsent() {
+    return this.app.store.unsent(this.label ?? '').filter((item) => !item.thread_only || item.state === 'failed');
+  }
+
+  draw(label, one, marker) {
     const me = this.app.store.me?.name ?? '';
-    const found = rows(one, this.app.store.unsent(label).filter((item) => !item.thread_only || item.state === 'failed'), { me, marker: this.marker ?? null, notices: one.is_loaded ? this.app.channelNotices.of(label) : [] });
-    this.log.draw(found, this.target);
+    const found = rows(one, this.unsent(), { me, marker, notices: one.is_loaded ? this.app.channelNotices.of(label) : [] });
+    this.log.draw(found, this.reader.target);
     set(this.scroller, 'data-first', one.messages[0]?.seq);
     set(this.scroller, 'data-last', one.messages[one.messages.length - 1]?.seq);
     set(this.scroller, 'data-more-before', String(!one.is_loaded || one.more_before));
@@ -380,6 +307,7 @@ export class ConversationView {
 
   topText(label, one, count) {
     if (this.app.closed.has(label)) return '';
+    if (this.app.snapshots.shown) return one.is_loaded ? t('snapshot.top') : this.composer.element.hidden ? '' : t('talk.offline');
     if (!one.is_loaded && this.app.was_connected && !this.app.is_connected) return t('talk.offline');
     if (!one.is_loaded) return this.app.histories.isLoading(`open ${label}`) || !this.app.is_connected ? t('loading') : '';
     if (one.more_before) return t('talk.earlier');
@@ -387,69 +315,12 @@ export class ConversationView {
     return t(`talk.${count === 0 ? 'first' : 'begin'}.${label.startsWith('#') ? 'channel' : 'person'}`, { name });
   }
 
-  // ---- scrolling -----------------------------------------------------------------------------
-
-  resized() {
-    const [before, top] = [this.top_px, this.scroller.parentElement.offsetTop - this.pane.firstChild.offsetTop];
-    this.height = this.scroller.clientHeight;
-    this.top_px = this.height > 0 ? top : undefined;
-    if (this.label === null) return;
-    // A bar that appears above the messages must not push them down.
-    if (before !== undefined && top !== before) this.place.put(this.scroller.scrollTop + top - before);
-    this.place.settle(null);
-    this.after();
-  }
-
-  /** Loads what comes into reach, and marks what is in sight as read. */
-  after() {
-    const { app, label, place, scroller } = this;
-    if (label === null || this.marker === undefined || app.histories.isLoading(`unread ${label}`)) return;
-    const one = app.store.conversation(label);
-    if (scroller.scrollTop < NEAR_PX) app.histories.before(label);
-    if (place.distance() < NEAR_PX && !app.histories.isLoading(`newest ${label}`)) app.histories.after(label);
-    this.date.update();
-    const is_away = !place.is_at_end || one.more_after;
-    show(this.jump, is_away);
-    say(this.jump.lastElementChild, one.unread > 0 ? t('talk.jump', { n: one.unread }) : t('talk.newest'));
-    // On a narrow screen an open thread covers the conversation.
-    const is_covered = app.route.thread !== undefined && matchMedia('(max-width: 1099px)').matches;
-    if (!document.hidden && !is_covered && scroller.clientHeight > 0) this.see(label, one);
-  }
-
-  see(label, one) {
-    if (!one.is_member || one.is_left || one.read_upto >= one.last_seq) return;
-    const bottom = this.scroller.getBoundingClientRect().bottom + 4;
-    for (let element = this.list.lastElementChild; element; element = element.previousElementSibling) {
-      const seq = Number(element.dataset.seq ?? 0);
-      if (seq > 0 && element.getBoundingClientRect().bottom <= bottom) {
-        this.app.seen(label, seq);
-        return;
-      }
-    }
-  }
-
-  toEnd() {
-    const { label } = this;
-    if (label === null) return;
-    this.place.toEnd();
-    if (this.app.store.conversation(label).more_after) this.app.histories.newest(label);
-  }
-
-  // ---- doing ---------------------------------------------------------------------------------
-
   send(message) {
     const { label } = this;
     if (label === null || !this.app.outbox.add({ ...message, to: label })) return false;
-    this.marker = null;
-    this.app.store.conversation(label).is_left = false;
-    this.toEnd();
+    this.reader.markRead();
+    this.reader.skipToEnd();
     return true;
-  }
-
-  lastOwn() {
-    const { me, conversations } = this.app.store;
-    const one = conversations.get(this.label ?? '');
-    return one?.more_after ? undefined : one?.messages.findLast((it) => it.author === me?.name && !it.deleted);
   }
 
   async quit() {

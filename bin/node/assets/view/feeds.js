@@ -51,7 +51,7 @@ export class Feed {
         { class: 'pane-head' },
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         h('div', { class: 'titles' }, h('h1', {}, t(`feed.${name}`))),
-        h('button', { type: 'button', 'data-testid': 'read-all', onclick: () => this.markRead() }, t('read.all')),
+        readButton('read-all', t('read.all'), () => (app.snapshots.shown ? app.toast(t('snapshot.offline')) : this.markRead())),
       ),
       h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.note, this.list, this.more)),
     );
@@ -60,7 +60,7 @@ export class Feed {
   update() {
     if (this.isShown) return;
     const isReady = hasFollowLevel(this.app);
-    this.showNote(t(isReady || !this.app.pulse.cluster ? 'loading' : 'error.upgrade_under_way'));
+    this.showNote(t(this.app.snapshots.shown ? 'snapshot.offline' : isReady || !this.app.pulse.cluster ? 'loading' : 'error.upgrade_under_way'));
     this.isShown = isReady;
     if (isReady) this.loading = this.load(null);
   }
@@ -104,13 +104,22 @@ export class Feed {
       await this.complete(items);
       if (request !== this.request) return;
       this.app.people.hear(items.flatMap(this.kind.messages));
-      this.items = after ? [...this.items, ...items] : items;
+      this.items = this.merge(items, after !== null);
       this.next = next;
       this.showNote(this.items.length === 0 ? this.noneText() : '');
       this.draw();
     } catch (error) {
       if (request === this.request) this.showNote(reason(error));
     }
+  }
+
+  /**
+   * Returns the list with a loaded page.
+   * @param {any[]} items
+   * @param {boolean} isOlder whether the page follows the listed items; otherwise it is their reload
+   */
+  merge(items, isOlder) {
+    return isOlder ? [...this.items, ...items] : items;
   }
 
   listedMessages() {
@@ -149,4 +158,9 @@ export function feedMessage(app, message) {
   const called = message.sender_name ?? app.people.called(message.author);
   const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), authorTag(message), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
   return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, gist(app, message)));
+}
+
+/** In a card on a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
+export function readButton(testid, label, onclick) {
+  return h('button', { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick }, icon('check', 18), h('span', {}, label));
 }

@@ -1,15 +1,15 @@
-// The tag that marks an imported message, whose author did not write it here.
+// What marks imported messages, whose authors did not write them here.
 
 import { h } from '../dom.js';
 import { t } from '../words.js';
 import { popover } from './popover.js';
 
 /**
- * Returns the tag for a message's header. Its title is the tooltip and the accessible description.
+ * Returns the line below the last imported message of a list.
  * @returns {HTMLElement}
  */
-export function importedTag() {
-  return h('button', { type: 'button', ...attributes() }, t('import.tag'));
+export function importEnd() {
+  return h('li', { class: 'import-end' }, h('button', { type: 'button', ...attributes('import.end.text') }, t('import.end')));
 }
 
 /**
@@ -19,11 +19,12 @@ export function importedTag() {
  * @returns {HTMLElement | null} null unless the message was imported
  */
 export function tagIfImported({ imported }) {
-  return imported ? h('span', attributes(), t('import.tag'), h('span', { class: 'unseen' }, ` ${t('import.tag.source')}`)) : null;
+  return imported ? h('span', attributes('import.explanation'), t('import.tag'), h('span', { class: 'unseen' }, ` ${t('import.tag.source')}`)) : null;
 }
 
-function attributes() {
-  return { class: 'imported-tag', 'data-testid': 'imported-tag', title: t('import.explanation'), onclick: explain };
+/** @param {string} explanation */
+function attributes(explanation) {
+  return { class: 'imported-tag', 'data-testid': 'imported-tag', title: t(explanation), onclick: explain };
 }
 
 /** Touch screens have no tooltips. @param {MouseEvent} event */
@@ -31,5 +32,6 @@ function explain(event) {
   event.preventDefault();
   event.stopPropagation();
   const note = { class: 'imported-note', 'data-testid': 'imported-note', role: 'dialog', 'aria-label': t('import.tag'), tabindex: '-1' };
-  popover(event.currentTarget, note, t('import.explanation'))?.focus();
+  const tag = /** @type {HTMLElement} */ (event.currentTarget);
+  popover(tag, note, tag.title)?.focus();
 }

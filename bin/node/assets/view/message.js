@@ -3,7 +3,7 @@
 
 import { h, icon, say, set } from '../dom.js';
 import { held } from '../store.js';
-import { bareTime, clockTime, datedTime, dayName, visible } from '../text.js';
+import { bareTime, clockTime, dayName, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
@@ -11,7 +11,7 @@ import { botTag, guestTag } from './bot_tag.js';
 import { messageButtons } from './buttons.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
-import { importedTag } from './imported_tag.js';
+import { importEnd } from './imported_tag.js';
 import { linkPreviews } from './link_preview.js';
 import { keywordsFor, markKeywords } from './marking.js';
 import { uploadProgress } from './media.js';
@@ -27,7 +27,7 @@ const DELETED = 'deleted user';
 /**
  * @typedef {object} Row
  * @property {string} key
- * @property {'date' | 'marker' | 'notices' | 'message'} kind
+ * @property {'date' | 'marker' | 'imported' | 'notices' | 'message'} kind
  * @property {import('../channel_notices.js').Notice[]} [notices]
  * @property {string} [text]
  * @property {any} [message]
@@ -83,9 +83,11 @@ export function rows(one, unsent, { me, marker, may_group = true, notices = [] }
     const key = item?.request_id ?? message.request_id ?? `s${message.seq}`;
     found.push({ key, kind: 'message', message, item, is_grouped, is_mine: author === me });
   };
-  for (const message of one.messages) {
+  const last_imported = one.messages.findLastIndex(({ imported }) => imported);
+  for (const [index, message] of one.messages.entries()) {
     putNotices(message);
     put(message, null, message.author, message.time ? Date.parse(message.time) : 0);
+    if (index === last_imported && !(one.more_after && index === one.messages.length - 1)) found.push({ key: 'imported', kind: 'imported' });
   }
   if (!one.more_after) putNotices({ seq: Infinity });
   if (!one.more_after) for (const item of unsent) put(null, item, me, item.time_ms);
@@ -100,6 +102,7 @@ export function make(row) {
   if (row.kind === 'marker') {
     return h('li', { class: 'marker', 'data-testid': 'unread-marker' }, h('span', {}, t('talk.new')));
   }
+  if (row.kind === 'imported') return importEnd();
   if (row.kind === 'notices') return h('li', { class: 'change', 'data-testid': 'notice' });
   return h('li', { class: 'message', 'data-testid': 'message', tabindex: '-1' });
 }
@@ -244,7 +247,7 @@ function reaction(message, emoji, users, { me, people, on }) {
   return h('button', { type: 'button', class: kind ? `reaction ${kind}` : 'reaction', 'data-testid': 'reaction', 'data-emoji': emoji, 'data-count': users.length, ...about, onclick: () => on.react(message, emoji) }, own);
 }
 
-function head(author, time, is_mine, people, { bot, imported, sender_name, command, command_by }) {
+function head(author, time, is_mine, people, { bot, sender_name, command, command_by }) {
   return h(
     'p',
     { class: 'head' },
@@ -253,9 +256,7 @@ function head(author, time, is_mine, people, { bot, imported, sender_name, comma
     people.isGuest(author) && guestTag(true),
     command && h('small', { class: 'muted', 'data-testid': 'ran-command' }, t('command.ran_by', { name: visible(command_by === DELETED ? t('message.by.deleted') : people.called(command_by)), command })),
     people.isSuspended(author) && h('small', { class: 'badge suspended', 'data-testid': 'suspended' }, t('team.suspended')),
-    // Imported history may be years old, and its date separator may be out of view.
-    stamp(time, imported ? datedTime : clockTime),
-    imported && importedTag(),
+    stamp(time),
   );
 }
 

@@ -97,6 +97,7 @@ export class Page {
     for (const { composer } of [conversation, conversation.thread, threads, unreads.reply]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
       if (frame.type === 'discarded') composer.discard(frame.conversation);
+      if (frame.type === 'drafts') composer.follow(frame.keys);
     }
   }
 
@@ -127,6 +128,7 @@ export class Page {
     this.banner.update();
     this.sidebar.follow(app.route.label);
     this.tabs.update();
+    this.arrival.update();
     this.views.conversation.back.remember(app.route.view);
     for (const panel of this.panels) panel.update();
     for (const [name, view] of Object.entries(this.views)) {

@@ -13,7 +13,7 @@ import { t } from '../words.js';
 const COUNT_MAX = 99;
 const BANNER_MS = 6_000;
 /** The style sheet shows one pane at a time up to this width. */
-const NARROW = '(max-width:759px)';
+export const NARROW = '(max-width:759px)';
 /** @type {{name: string, sign: any, href: string}[]} */
 const TABS = [{ name: 'list', sign: 'home', href: '#/' }, { name: 'dms', sign: 'thread', href: '#/dms' }, { name: 'activity', sign: 'at', href: '#/activity' }];
 
@@ -96,10 +96,17 @@ export class ArrivalBanner {
     if (!matchMedia(NARROW).matches) return;
     this.close();
     this.message = message;
+    this.route = this.app.route;
     const link = h('a', { href: placeOf(message), onclick: () => setTimeout(() => this.close()) }, h('b', {}, h('bdi', {}, title)), h('span', { dir: 'auto' }, text));
     this.element.replaceChildren(link, iconButton('close', t('close'), { onclick: () => this.close() }));
     show(this.element, true);
     this.timer = setTimeout(() => this.close(), BANNER_MS);
+  }
+
+  /** The user may reach the message by another way. */
+  update() {
+    const { label, thread } = this.app.route;
+    if (this.message && this.route !== this.app.route && label === this.message.conversation && (!this.message.thread_only || thread === this.message.thread)) this.close();
   }
 
   /** It must not outlive its message. @param {import('../../types/frames.js').Frame} frame */

@@ -1,4 +1,4 @@
-// The team settings for signing in, push notifications and e-mail. Admins see them, and owners can change them.
+// The team settings for signing in, push notifications, e-mail and devices. Admins see them, and owners can change them.
 
 import { h, show } from '../dom.js';
 import { t } from '../words.js';
@@ -7,7 +7,7 @@ import { field, input, select } from './forms.js';
 import { affectedPeople } from './problems.js';
 import { RelayPanel } from './relay.js';
 
-/** @typedef {'require_second_factor' | 'password_login' | 'push' | 'push_text' | 'email' | 'email_text'} Switch */
+/** @typedef {'require_second_factor' | 'password_login' | 'push' | 'push_text' | 'email' | 'email_text' | 'device_snapshots'} Switch */
 /** All are absent below feature level 12. @typedef {Partial<Record<Switch | 'sso_signup', boolean>> & {sso_group?: string}} Settings */
 
 /** The values that can lock people out, and so need a confirmation. @type {Settings} */
@@ -26,6 +26,7 @@ export class Policies {
     this.signInError = h('p', { class: 'error', role: 'alert', 'data-testid': 'sign-in-policy-error' });
     this.pushError = h('p', { class: 'error', role: 'alert', 'data-testid': 'push-policy-error' });
     this.emailError = h('p', { class: 'error', role: 'alert', 'data-testid': 'email-policy-error' });
+    this.devicesError = h('p', { class: 'error', role: 'alert' });
     this.relay = new RelayPanel(app);
     this.noProvider = h('p', { class: 'muted' }, t('policy.no_provider'));
     this.rule = select('sso_signup', SIGNUP_RULES.map((rule) => [rule, t(`policy.signup.${rule}`)]));
@@ -40,9 +41,11 @@ export class Policies {
     this.passwordLogin = this.addSwitch('password_login', this.signInError);
     const panel = (/** @type {string} */ title, /** @type {HTMLElement[]} */ ...content) => h('fieldset', { class: 'panel ways policies' }, h('legend', {}, title), ...content);
     this.email = panel(t('policy.mail'), this.addSwitch('email', this.emailError), this.addSwitch('email_text', this.emailError), this.emailError);
+    this.devices = panel(t('policy.devices'), this.addSwitch('device_snapshots', this.devicesError), this.devicesError);
     this.panels = [
       panel(t('policy.sign_in'), this.addSwitch('require_second_factor', this.signInError), this.passwordLogin, this.signup, this.noProvider, this.signInError),
       panel(t('policy.notifications'), this.addSwitch('push', this.pushError), this.addSwitch('push_text', this.pushError), this.pushError),
+      this.devices,
       this.email,
     ];
     this.element = h('div', { class: 'stack', 'data-testid': 'policies', hidden: true }, ...this.panels, this.relay.element);
@@ -66,7 +69,7 @@ export class Policies {
   }
 
   forget() {
-    for (const error of [this.signInError, this.pushError, this.emailError]) tellError(error, null);
+    for (const error of [this.signInError, this.pushError, this.devicesError, this.emailError]) tellError(error, null);
     this.relay.forget();
     this.saved.replaceChildren();
     show(this.element, false);
@@ -76,6 +79,7 @@ export class Policies {
   draw(settings) {
     this.settings = settings;
     show(this.element, settings.push !== undefined);
+    show(this.devices, settings.device_snapshots !== undefined);
     // Only a node with a relay reports these settings.
     show(this.email, settings.email !== undefined);
     if (settings.email !== undefined) this.relay.load();

@@ -1,14 +1,10 @@
-// Presence dots on avatars, idle detection, and the "is typing" line.
+// Presence dots on avatars, and the "is typing" line.
 
 import { say, set } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { pauseText } from './notification_controls.js';
 
-/** Without input for this long, the user is shown as away. */
-const IDLE_MS = 10 * 60_000;
-const IDLE_CHECK_MS = 15_000;
-const INPUT_EVENTS = ['keydown', 'pointerdown', 'pointermove', 'focus'];
 const NAMED_TYPISTS_MAX = 2;
 
 /**
@@ -17,7 +13,7 @@ const NAMED_TYPISTS_MAX = 2;
  * @returns {() => void} stops it
  */
 export function showPresence(app) {
-  const unwatch = app.watch(() => {
+  return app.watch(() => {
     if (app.screen !== 'main') return;
     const avatars = /** @type {HTMLElement[]} */ ([...document.querySelectorAll('.avatar[data-presence]')]);
     for (const avatar of avatars) {
@@ -28,18 +24,6 @@ export function showPresence(app) {
     // Dialogs and cards come last in the document, and matter most when there are too many.
     app.presence.watch(avatars.reverse().map(({ dataset }) => dataset.person ?? ''));
   });
-  let inputAt = Date.now();
-  const onInput = () => {
-    inputAt = Date.now();
-    app.presence.setIdle(false);
-  };
-  const checks = setInterval(() => app.presence.setIdle(Date.now() - inputAt >= IDLE_MS), IDLE_CHECK_MS);
-  for (const type of INPUT_EVENTS) addEventListener(type, onInput, { passive: true });
-  return () => {
-    unwatch();
-    clearInterval(checks);
-    for (const type of INPUT_EVENTS) removeEventListener(type, onInput);
-  };
 }
 
 /**

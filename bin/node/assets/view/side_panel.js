@@ -3,6 +3,7 @@
 
 import { h, iconButton, show } from '../dom.js';
 import { t } from '../words.js';
+import { NARROW } from './phone_navigation.js';
 
 /** @type {SidePanel | null} */
 let openPanel = null;
@@ -38,6 +39,7 @@ export class SidePanel {
     if (openPanel !== this) openPanel?.close();
     [openPanel, this.opener, this.origin] = [this, opener, location.hash];
     show(this.element, true);
+    this.app.tell();
   }
 
   close() {
@@ -45,6 +47,7 @@ export class SidePanel {
     show(this.element, false);
     if (this.opener instanceof HTMLElement) this.opener.focus();
     this.opener = null;
+    this.app.tell();
   }
 
   /** Called when the user has signed out, and before the page is rebuilt in another language. */
@@ -61,7 +64,7 @@ export class SidePanel {
     const hasReturned = isInFront && this.element.classList.contains('behind');
     this.element.classList.toggle('behind', !isInFront);
     // On a phone, the view that had the focus is now covered.
-    if (hasReturned && matchMedia('(max-width: 759px)').matches) (this.element.querySelector('[aria-current]') ?? this.element).focus({ preventScroll: true });
+    if (hasReturned && matchMedia(NARROW).matches) (this.element.querySelector('[aria-current]') ?? this.element).focus({ preventScroll: true });
     this.draw();
   }
 

@@ -22,6 +22,7 @@ import { openChannelDialog } from './new_channel.js';
 import { openPause, pauseText } from './notification_controls.js';
 import { openDirectory } from './people_directory.js';
 import { openSaved } from './pins_and_saved.js';
+import { NARROW } from './phone_navigation.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
@@ -37,11 +38,14 @@ const COUNT_MAX = 999;
 const DRAGGED = 'application/x-holdfast-conversation';
 /** The preference that groups unread conversations at the top. */
 const GROUPING = 'sidebar';
+/** A phone has room for few rows, so there the unread ones come first unless this is set. */
+const PHONE_UNGROUPED = 'phone-sidebar';
 
 export class Sidebar {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
+    this.narrow = matchMedia(NARROW);
     /** The open conversation, and whether it stood among the unread ones when it was opened. */
     this.open = { label: /** @type {string | null} */ (null), was_unread: false };
     this.names = new Intl.Collator();
@@ -156,6 +160,12 @@ export class Sidebar {
     }
   }
 
+  /** Whether unread conversations come first. */
+  get is_grouped() {
+    const { items } = this.app.kept;
+    return this.narrow.matches ? !items.has(PHONE_UNGROUPED) : items.has(GROUPING);
+  }
+
   sectionElements() {
     const { unread, favourites, channels, people } = this.sections;
     return [unread.element, favourites.element, this.own, channels.element, people.element];
@@ -209,10 +219,10 @@ export class Sidebar {
 
   openOptions() {
     const { app } = this;
-    const is_grouped = app.kept.items.has(GROUPING);
+    const { is_grouped } = this;
     menu(this.options, t('side.options'), [
       { sign: 'check', text: t('read.all'), testid: 'mark-all-read', act: () => markAllRead(app) },
-      { sign: 'list', text: t(is_grouped ? 'side.ungroup' : 'side.group'), testid: 'group-unread', act: () => app.kept.set(GROUPING, is_grouped ? '' : 'unread') },
+      { sign: 'list', text: t(is_grouped ? 'side.ungroup' : 'side.group'), testid: 'group-unread', act: () => (this.narrow.matches ? app.kept.set(PHONE_UNGROUPED, is_grouped ? 'ungrouped' : '') : app.kept.set(GROUPING, is_grouped ? '' : 'unread')) },
       { sign: 'plus', text: t('sections.new'), testid: 'new-section', act: () => openNewSection(app) },
       { sign: 'help', text: t('help.title'), testid: 'open-help', act: () => open(helpUrl(app), '_blank', 'noopener') },
     ]);
@@ -294,7 +304,7 @@ export class Sidebar {
   /** @param {import('../store.js').Conversation} one */
   section(one) {
     const { kept } = this.app;
-    const is_grouped = kept.items.has(GROUPING);
+    const { is_grouped } = this;
     if (is_grouped && one.label === this.open.label && this.open.was_unread) return 'unread';
     // What is to be quiet calls nobody away.
     if (is_grouped && one.unread > 0 && one.label !== this.open.label && (!kept.isQuiet(one) || one.mentions > 0)) return 'unread';

@@ -149,7 +149,7 @@ export class EnrollmentStep {
     this.app = app;
     this.text = h('p', { class: 'muted' });
     this.button = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'enroll-start', onclick: () => this.start() }, t('totp.set_up'));
-    const signOut = () => app.signOut().catch((error) => app.toast(error));
+    const signOut = () => app.signingOut.signOut().catch((error) => app.toast(error));
     const leave = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'enroll-sign-out', onclick: signOut }, t('account.out'));
     this.element = h('div', { class: 'sign-form sign-step', 'data-testid': 'enroll', hidden: true }, h('h2', {}, t('totp.setup')), this.text, this.button, leave);
   }

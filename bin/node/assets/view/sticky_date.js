@@ -14,11 +14,8 @@ export class StickyDate {
 
   update() {
     const { top } = this.scroller.getBoundingClientRect();
-    const separators = [...this.separators];
-    const index = separators.findLastIndex((it) => it.getBoundingClientRect().top < top);
-    // It would cover the next day's separator.
-    const next = separators[index + 1]?.getBoundingClientRect();
-    show(this.element, index >= 0 && !(next && next.top < top + next.height));
-    if (index >= 0) say(this.element.firstChild, separators[index].textContent);
+    const separator = [...this.separators].findLast((it) => it.getBoundingClientRect().top < top);
+    show(this.element, separator !== undefined);
+    if (separator) say(this.element.firstChild, separator.textContent);
   }
 }

@@ -1,5 +1,6 @@
 // A thread beside its conversation; where there is little room, in its place.
 
+import { lastOwn } from '../conversation.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { path } from '../route.js';
@@ -11,8 +12,8 @@ import { GuestNote } from './guests.js';
 import { rows } from './message.js';
 import { MessageList } from './message_list.js';
 import { NotNotified } from './not_notified.js';
-import { Place } from './place.js';
 import { EphemeralList } from './private_reply.js';
+import { Reader } from './reader.js';
 
 export class ThreadView {
   /** @param {import('../app.js').App} app */
@@ -22,7 +23,7 @@ export class ThreadView {
     this.thread = null;
     this.composer = new Composer(app, {
       send: (message) => this.send(message),
-      last: () => this.thread?.messages.filter((one) => one.author === app.store.me?.name && !one.deleted).pop(),
+      last: () => this.thread && lastOwn(this.thread, this.unsent(), app.store.me?.name),
       up: () => this.log.steps.enter(),
       place: () => ({ reply_to: this.parent(), thread_only: this.is_thread_only }),
     });
@@ -34,21 +35,22 @@ export class ThreadView {
     this.guests = new GuestNote(app);
     this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root) });
     this.on = {
-      ...acts(app, this.composer, (message) => this.scroller.querySelector(`[data-seq="${message.seq}"]`)?.scrollIntoView({ block: 'center' })),
+      ...acts(app, this.composer, (message) => this.reader.lead(message.seq)),
       leave: () => this.composer.input.focus(),
     };
     const attributes = { class: 'messages', 'aria-label': t('thread.title') };
     this.log = new MessageList(app, { label: () => this.thread?.label ?? '', composer: this.composer, on: this.on, attributes, is_thread: true });
     this.scroller = this.log.element;
-    this.place = new Place(this.scroller, this.log.list, () => this.see());
+    this.top = h('p', { class: 'top muted', hidden: true }, t('talk.earlier'));
+    this.scroller.prepend(this.top);
+    this.reader = new Reader(app, this.log);
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
     /** They are in the document while there is a thread to be seen. */
-    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.guests.element, this.scroller, this.ephemeral.element, this.missed.element, this.composer.element];
+    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.guests.element, this.reader.element, this.ephemeral.element, this.missed.element, this.composer.element];
     this.element = h('aside', { class: 'conversation thread', 'data-testid': 'thread', 'aria-label': t('thread.title'), hidden: true, onkeydown: (event) => this.key(event) });
     this.composer.tray.catch(this.element);
-    new ResizeObserver(() => this.place.settle(null)).observe(this.scroller);
   }
 
   /** @param {import('../thread.js').Thread | null} thread */
@@ -62,14 +64,12 @@ export class ThreadView {
       this.composer.leave();
       this.thread = thread;
       this.element.replaceChildren(...this.parts);
-      this.log.clear();
-      this.place.reset();
+      this.reader.open(thread);
       if (this.composer.draft !== `${label}/${seq}`) this.also.checked = false;
       this.composer.use(label, seq);
       set(this.close, 'href', path(label));
     }
-    if (this.route !== app.route && app.route.reply) this.place.hold(app.route.reply);
-    this.route = app.route;
+    this.reader.follow(`${label}/${seq}`, 'reply');
     const { may_write, may_start, may_follow } = rights(app, label);
     const name = visible(app.placeName(label));
     const is_shown = may_write && root !== undefined;
@@ -85,23 +85,22 @@ export class ThreadView {
     this.ephemeral.update(label, seq);
     this.missed.update(label, seq);
     this.guests.update(label);
-    const me = app.store.me?.name ?? '';
-    const ids = new Set(thread.messages.map(({ id }) => id));
-    const unsent = app.store.unsent(label, thread.messages).filter((item) => ids.has(item.reply_to ?? ''));
-    const anchor = this.place.anchor();
-    const shown = rows({ messages: thread.messages, more_before: false, more_after: false }, unsent, { me, marker: null, may_group: false });
-    this.log.draw(shown, app.route.reply ?? null, root?.id ?? '');
-    set(this.scroller, 'aria-busy', String(!thread.is_loaded));
-    this.place.settle(anchor);
+    this.reader.update(app.followed.isLoaded || !hasFollowLevel(app), (marker) => this.draw(thread, marker));
     if (appears) this.composer.focus();
-    this.see();
   }
 
-  /** Marks the thread as read while its end is on the screen. */
-  see() {
-    const { thread } = this;
-    if (!thread?.is_loaded || document.hidden || !this.place.is_at_end || this.scroller.clientHeight === 0) return;
-    this.app.followed.markRead(thread.label, thread.seq, thread.messages.at(-1)?.seq ?? 0);
+  draw({ readable, more_before, more_after, is_loaded, root }, marker) {
+    const shown = rows({ messages: readable, more_before, more_after }, this.unsent(), { me: this.app.store.me?.name ?? '', marker, may_group: false });
+    this.log.draw(shown, this.reader.target, root?.id ?? '');
+    show(this.top, more_before);
+    set(this.scroller, 'aria-busy', String(!is_loaded));
+  }
+
+  /** The unsent replies. */
+  unsent() {
+    const { label, readable, root } = this.thread;
+    const ids = new Set([root?.id, ...readable.map(({ id }) => id)]);
+    return this.app.store.unsent(label, readable).filter((item) => ids.has(item.reply_to ?? ''));
   }
 
   get is_thread_only() {
@@ -110,8 +109,8 @@ export class ThreadView {
 
   /** The message that a reply answers: the root or, if that was deleted, the last reply. */
   parent() {
-    const { root, messages = [] } = this.thread ?? {};
-    return (root?.deleted ? messages.at(-1) : root)?.id;
+    const { root, readable = [] } = this.thread ?? {};
+    return (root?.deleted ? readable.at(-1) : root)?.id;
   }
 
   /** Nothing of it is left. */
@@ -122,7 +121,7 @@ export class ThreadView {
     this.composer.forget();
     this.ephemeral.update(null);
     this.also.checked = false;
-    this.log.clear();
+    this.reader.open(null);
     this.element.replaceChildren();
   }
 
@@ -131,7 +130,8 @@ export class ThreadView {
     const reply = { ...message, to: this.thread?.label, reply_to: message.reply_to ?? this.parent(), thread_only: this.is_thread_only };
     if (!this.thread || !this.app.outbox.add(reply)) return false;
     this.also.checked = false;
-    this.place.toEnd();
+    this.reader.markRead();
+    this.reader.skipToEnd();
     return true;
   }
 

@@ -1,4 +1,5 @@
-// The Threads view: each followed thread with its unread replies and a reply box.
+// The Threads view: each followed thread with its unread replies and a reply box. While it is open, its cards keep their
+// order and their messages.
 
 import { h, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
@@ -46,20 +47,38 @@ export class ThreadsView extends Feed {
   receive(frame) {
     const reply = (frame.type === 'message' || frame.type === 'sent') && this.app.store.cache.get(frame.message.conversation, frame.message.seq);
     const replies = reply && this.items.find(({ conversation, seq }) => conversation === reply.conversation && seq === reply.thread)?.replies;
-    if (reply && replies?.length < REPLIES_MAX && reply.seq > (replies.at(-1)?.seq ?? 0)) replies.push(reply);
+    // The acknowledgement of one's own reply can overtake the frame of an earlier one.
+    if (reply && replies?.length < REPLIES_MAX && !replies.includes(reply)) replies.splice(replies.findLastIndex((/** @type {any} */ it) => it.seq < reply.seq) + 1, 0, reply);
     super.receive(frame);
   }
 
   /** @param {any[]} threads */
   async complete(threads) {
     const { api, store: { cache } } = this.app;
-    const load = async (/** @type {any} */ { conversation, seq, unread, read_upto, last, key }) => {
-      if (unread <= 1) return last ? [last] : [];
-      const path = `${address(conversation)}/messages?thread=${seq}&after=${read_upto}&limit=${REPLIES_MAX}`;
-      return this.items.find((it) => it.key === key)?.replies ?? (await cache.loadPage(api.get(path, followedByEvents(this.app)))).items;
+    const load = async (/** @type {any} */ thread) => {
+      const { id, conversation, seq, unread, read_upto, last, last_seq } = thread;
+      const known = this.items.find((it) => it.id === id);
+      // A card shows the replies after `from`: at least the last one, and all that it has shown before.
+      const from = Math.min(unread > 1 ? read_upto : Math.max(seq, last_seq - 1), known?.from ?? Infinity);
+      Object.assign(thread, { from, generation: cache.generation });
+      if (from >= last_seq - 1) return last ? [last] : [];
+      if (known?.from === from && known.generation === cache.generation && (known.replies.includes(last) || known.replies.length >= REPLIES_MAX)) return known.replies;
+      return (await cache.loadPage(api.get(`${address(conversation)}/messages?thread=${seq}&after=${from}&limit=${REPLIES_MAX}`, followedByEvents(this.app)))).items;
     };
-    for (const thread of threads) thread.key = `${thread.id} ${thread.read_upto} ${thread.last_seq} ${thread.unread} ${cache.generation}`;
     await Promise.all(threads.map(async (thread) => (thread.replies = await load(thread))));
+  }
+
+  /** @param {any[]} threads @param {boolean} isOlder */
+  merge(threads, isOlder) {
+    const { followed, store } = this.app;
+    const loaded = new Map(threads.map((thread) => [thread.id, thread]));
+    // Newer threads can push a card off the reloaded page. Frames keep its messages current.
+    const isCurrent = (/** @type {any} */ it) => isOlder || (threads.length >= this.items.length && it.generation === store.cache.generation && followed.get(it.conversation, it.seq) !== undefined);
+    const kept = this.items.flatMap((it) => loaded.get(it.id) ?? (isCurrent(it) ? it : []));
+    const added = threads.filter(({ id }) => !this.items.some((it) => it.id === id));
+    // A new card on top would push away what the user is reading or writing.
+    const isBusy = this.replyingTo !== '' || this.list.closest('.scroll').scrollTop > 0;
+    return isOlder || isBusy ? [...kept, ...added] : [...added, ...kept];
   }
 
   markRead() {

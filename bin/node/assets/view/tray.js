@@ -39,6 +39,7 @@ export class Tray {
 
   /** @param {Iterable<File>} files */
   add(files) {
+    if (this.element.hidden) return this.app.toast(t('write.editing.files'));
     if (!this.app.files.can) return this.app.toast(t('file.level'));
     if (!this.app.files.add(this.draft, files)) this.app.toast(t('file.many', { n: FILES_MAX }));
   }

@@ -8,6 +8,7 @@ import { visible } from '../text.js';
 import { hasNews, markAllRead, urgentIn } from '../unread.js';
 import { reason, t } from '../words.js';
 import { cardActs, rights } from './acts.js';
+import { readButton } from './feeds.js';
 import { button } from './forms.js';
 import { MessageList } from './message_list.js';
 import { UnreadReply } from './unread_reply.js';
@@ -69,7 +70,7 @@ export class UnreadsView {
     this.groups.set(label, group);
     group.items = group.items.filter(({ seq, deleted }) => seq > read_upto && !deleted);
     const key = `${read_upto} ${last_seq} ${app.store.cache.generation}`;
-    if (group.key === key || group.isLoading) return;
+    if (group.key === key || group.isLoading || app.snapshots.shown) return;
     Object.assign(group, { key, isLoading: true });
     try {
       const page = await app.store.cache.loadPage(app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app)));
@@ -110,7 +111,7 @@ export class UnreadsView {
     say(header.children[0], name);
     set(log, 'aria-label', t('talk.label', { name }));
     say(header.children[1], t('talk.jump', { n: conversation.unread }));
-    say(foot, error || (hasMore ? t('feed.unreads.more') : ''));
+    say(foot, app.snapshots.shown ? t('snapshot.offline') : error || (hasMore ? t('feed.unreads.more') : ''));
     show(foot, foot.textContent !== '');
     const { may_write, may_start } = rights(app, label);
     const { composer, place } = this.reply;
@@ -160,9 +161,4 @@ export class UnreadsView {
   forget() {
     this.hidden();
   }
-}
-
-/** In a card on a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
-function readButton(testid, label, onclick) {
-  return h('button', { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick }, icon('check', 18), h('span', {}, label));
 }

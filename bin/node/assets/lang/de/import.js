@@ -3,6 +3,8 @@
 export const IMPORT = {
   'import.tag': 'Importiert',
   'import.tag.source': 'aus einem anderen Chat-Dienst',
+  'import.end': 'Ende des importierten Verlaufs',
+  'import.end.text': 'Ein Eigentümer des Teams hat die Nachrichten darüber aus einem anderen Chat-Dienst importiert. Absender und Zeiten stammen aus dessen Export.',
   'import.explanation': 'Ein Eigentümer des Teams hat diese Nachricht aus einem anderen Chat-Dienst importiert. Absender und Zeit stammen aus dessen Export.',
   'ticket.claim': 'Dein Konto und deine Nachrichten sind hierher umgezogen. Wähle ein Passwort, um dein Konto zu aktivieren.',
   'claim.sso': 'Dein Konto und deine Nachrichten sind hierher umgezogen. Melde dich mit {provider} an, um dein Konto zu aktivieren.',

@@ -3,6 +3,8 @@
 export const IMPORT = {
   'import.tag': 'Imported',
   'import.tag.source': 'from another chat service',
+  'import.end': 'End of the imported history',
+  'import.end.text': 'A team owner imported the messages above from another chat service. Their authors and times come from that service’s export.',
   'import.explanation': 'A team owner imported this message from another chat service. Its author and time come from that service’s export.',
   'ticket.claim': 'Your account and messages have moved here. Choose a password to claim your account.',
   'claim.sso': 'Your account and messages have moved here. Sign in with {provider} to claim your account.',
