@@ -25,13 +25,15 @@ const RESPONSE_TIMES: [(&str, &str, f64); 5] = [
     ("sent", "Enter to message, ms", 50.0),
 ];
 
-/// The results of the `large_team` scenario. The ratios are of the CPU time of the page's main thread.
-const LARGE_TEAM: [(&str, &str, f64); 5] = [
+/// The results of the `large_team` scenario. The first three ratios are of the CPU time of the page's main thread.
+const LARGE_TEAM: [(&str, &str, f64); 7] = [
     ("catchUp", "catching up on 600 messages, relative to a reload", 1.5),
     ("liveRows", "rows after 1,500 live messages", 400.0),
     ("scrolledRows", "rows while scrolling back through 5,000", 400.0),
     ("aged", "one more message, relative to a fresh page", 1.2),
     ("channels", "one message with 300 channels, relative to 10", 1.5),
+    ("startKb", "API responses of a start without a snapshot, KB", 80.0),
+    ("snapshot", "time to the first message from a snapshot, relative to without", 0.33),
 ];
 
 #[tokio::main]

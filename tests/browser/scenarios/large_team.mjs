@@ -1,23 +1,21 @@
 // For the `browser` benchmark: the page in a team of 1,000 people, with 300 channels and one of 50,000 messages.
 
 import { scrollOn, times } from "../stage/crowd.mjs";
-import { pause } from "../stage/wait.mjs";
+import { importTeam } from "../stage/imported_team.mjs";
+import { storedText } from "../stage/storage.mjs";
+import { eventually, pause } from "../stage/wait.mjs";
 
 /** The time in which a page finishes what a message has caused, such as its read marker. */
 const SETTLE_MS = 600;
+const SLOW_LINK = { offline: false, latency: 150, downloadThroughput: 200_000, uploadThroughput: 200_000 };
 
 export async function play(stage) {
   const { password, ownerToken, settings } = stage.director;
   const sized = (count) => Math.ceil(count / settings.divisor);
   const writer = await stage.account("writer").register(ownerToken);
-  const readers = { many: await stage.account("many").register(), few: await stage.account("few").register() };
-  await times(sized(1_000), (number) => stage.account(`person${number}`).register());
-  await times(sized(300), (number) => writer.must("POST", "/v1/channels", { name: `room-${number}` }));
-  await times(sized(50_000), (number) => writer.send("#room-0", `message ${number} of the **history**`));
-  for (const [name, count] of [["many", 300], ["few", 10]]) {
-    await times(sized(count), (number) => readers[name].must("POST", `/v1/channels/room-${number}/join`));
-    await readers[name].must("POST", "/v1/read-all");
-  }
+  for (const name of ["many", "few"]) await stage.account(name).register();
+  const channels = Array.from({ length: sized(300) }, (_, number) => ["writer", "many", ...(number < sized(10) ? ["few"] : [])]);
+  await importTeam(writer, { people: sized(1_000), channels, messages: sized(50_000) });
   const open = async (name) => {
     const person = await stage.person(1, { hash: "#/c/room-0" });
     await person.signIn(name, password);
@@ -68,7 +66,39 @@ export async function play(stage) {
     });
     return catchUp / reload;
   });
+  await page.page.context().close();
+
+  // The lists are as long as in use only if every channel has a last message.
+  await times(sized(300), (number) => writer.send(`#room-${number}`, `the latest message in room ${number}, of a usual length`));
+  const [plain, keeping] = [await open("many"), await open("many")];
+  await keeping.page.evaluate(() => (location.hash = "#/account/profile"));
+  await keeping.at("keep-messages").check();
+  await eventually("the snapshot is written", async () => (await keeping.page.evaluate(storedText)).includes("the latest message in room 0"));
+  found.snapshot = await medianOf(async () => {
+    const [without, withOne] = [await slowStart(plain), await slowStart(keeping)];
+    found.startKb = without.bytes / 1_000;
+    return withOne.ms / without.ms;
+  });
   return found;
+}
+
+/** Loads the page over a slow link. Returns the time to its first message, and the bytes of all API responses of the start. */
+async function slowStart(person) {
+  const { page, session, url } = person;
+  await page.goto("about:blank");
+  await session.send("Network.enable");
+  // The service worker's own requests would not be slowed down.
+  await session.send("Network.setBypassServiceWorker", { bypass: true });
+  await session.send("Network.emulateNetworkConditions", SLOW_LINK);
+  await page.addInitScript(() => new MutationObserver(() => document.querySelector(".message") && (globalThis.firstMs ??= performance.now())).observe(document, { childList: true, subtree: true }));
+  await page.goto(`${url}/#/c/room-0`);
+  await person.isConnected();
+  // The list of people is the last to arrive.
+  await pause(5 * SETTLE_MS);
+  return page.evaluate(() => {
+    const responses = performance.getEntriesByType("resource").filter(({ name }) => name.includes("/v1/"));
+    return { ms: globalThis.firstMs, bytes: responses.reduce((sum, { transferSize }) => sum + transferSize, 0) };
+  });
 }
 
 /** The CPU time of each page's main thread since the page was loaded. */
