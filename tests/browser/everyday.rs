@@ -20,6 +20,26 @@ async fn every_message_arrives_once_and_in_order_through_random_faults() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_what_was_seen_becomes_read() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "seen", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_width_panel_or_route_loses_the_place() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "places", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_message_box_acts_on_the_right_thing() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "message_box", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_app_opens_from_a_snapshot_without_a_network() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "snapshot", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn people_see_who_reads_along() {
     run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "readers", Value::Null).await;
 }

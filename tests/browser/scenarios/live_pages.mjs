@@ -2,19 +2,21 @@
 //
 // - a live page shows the same as a new one;
 // - a view has not moved without input, unless it showed the real end of its conversation;
-// - no message is marked as read that its reader has not reached.
+// - no message has become read that was not on an attended screen, unless its reader has skipped it;
+// - a list that was read to its end has no badge.
 //
 // `HOLDFAST_SEED` chooses another sequence, and `HOLDFAST_ROUNDS` its length.
 
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 
+import { blur, comeBack, walkAway, watchEyes } from "../stage/attention.mjs";
 import { times } from "../stage/crowd.mjs";
-import { navigate } from "../stage/screen.mjs";
+import { boxHolds, navigate } from "../stage/screen.mjs";
 import { eventually, pause } from "../stage/wait.mjs";
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
-const ROUNDS = Number(process.env.HOLDFAST_ROUNDS ?? 16);
+const ROUNDS = Number(process.env.HOLDFAST_ROUNDS ?? 18);
 const CHANNELS = ["large", "small"];
 /** Nodes coalesce the reactions in a channel of more than 100 members. */
 const BYSTANDERS = 100;
@@ -23,6 +25,7 @@ const BURST = 120;
 const DELAY_MAX_MS = 200;
 /** A page that moves by itself does so within this time. */
 const WATCH_MS = 300;
+const WIDTHS = [1_280, 1_000, 800];
 const EMOJI = ["\u{1f44d}", "\u{1f389}"];
 
 let state = SEED * 7_919;
@@ -54,7 +57,8 @@ export async function play(stage) {
   for (let round = 1; round <= ROUNDS; round += 1) {
     const [user, input, channel] = [pick(users), nextInput(), pick(CHANNELS)];
     for (const each of users) await each.remember();
-    await INPUTS[input]({ user, team, channel });
+    await comeBack(user.person);
+    const problem = await INPUTS[input]({ stage, user, team, channel });
     if (round === ROUNDS >> 1) {
       const leader = await writer.leader();
       await director.kill(leader);
@@ -63,7 +67,7 @@ export async function play(stage) {
     }
     await team.disturb();
     await pause(WATCH_MS);
-    const problems = [...(await Promise.all(users.map((each) => each.checkView()))), await user.compare(stage)];
+    const problems = [problem, ...(await Promise.all(users.map((each) => each.checkView(team)))), await user.compare(stage)];
     failures.push(...problems.filter(Boolean).map((problem) => `seed ${SEED}, round ${round}, ${input} by ${user.name}: ${problem}`));
   }
   assert.ok(failures.length === 0, failures.join("\n"));
@@ -114,10 +118,88 @@ const INPUTS = {
     await navigate(user.person, `#/c/${channel}`);
     user.anchor = null;
   },
-  async write({ user, channel }) {
+  async write({ user, team, channel }) {
     await user.go(`#/c/${channel}`);
     await user.person.say(`from the page ${below(1_000)}`);
+    user.mayHaveRead(channel, team.lastSeq(channel));
     user.anchor = null;
+  },
+  /** The window stays open, and its user is in another one or gone. */
+  async away({ user, team, channel }) {
+    await user.openAtEnd(channel);
+    await pick([blur, walkAway])(user.person);
+    await times(pick([2, 40]), () => team.post(channel));
+    user.anchor = null;
+  },
+  /** A thread, a panel or a dialog covers the channel while more than a screen arrives. */
+  async cover({ user, team, channel }) {
+    const { page } = user.person;
+    const { seq } = await team.post(channel);
+    await user.openAtEnd(channel);
+    await page.setViewportSize({ width: 700, height: 800 });
+    await pick([() => user.go(`#/c/${channel}/${seq}/thread`), () => page.keyboard.press("Control+Shift+F"), () => page.keyboard.press("Control+/")])();
+    await times(40, () => team.post(channel));
+    await pause(WATCH_MS);
+    await page.keyboard.press("Escape");
+    await user.isIdle();
+    await page.setViewportSize({ width: WIDTHS[0], height: 800 });
+    user.anchor = null;
+  },
+  async longThread({ user, team, channel }) {
+    const root = await team.post(channel, user.api);
+    await times(40, () => team.reply(channel, root));
+    await user.go(`#/c/${channel}/${root.seq}/thread`);
+  },
+  async jump({ user, team, channel }) {
+    await user.go("#/activity");
+    await times(75, () => team.post(channel));
+    await user.go(`#/c/${channel}/${team.lastSeq(channel) - below(20)}`);
+  },
+  async resize({ user, team, channel }) {
+    await user.scrollBack(team, channel);
+    await user.person.page.setViewportSize({ width: pick(WIDTHS.filter((width) => width !== user.person.page.viewportSize().width)), height: 800 });
+  },
+  async back({ user, team, channel }) {
+    await user.scrollBack(team, channel);
+    const { anchor } = user;
+    await user.go(pick(["#/activity", "#/d/writer"]));
+    await user.person.page.goBack();
+    user.anchor = anchor;
+  },
+  async secondTab({ stage, user, channel }) {
+    await user.go(`#/c/${channel}`);
+    const tab = await stage.tab(user.person.page.context(), user.node, "assets/icon.svg");
+    await tab.page.addInitScript(watchEyes);
+    await tab.page.goto(`${tab.url}/#/c/${channel}`);
+    let problem = null;
+    for (const [writing, other, text] of [[tab, user.person, "a draft"], [user.person, tab, ""]]) {
+      await writing.at("composer").fill(text);
+      await boxHolds(other, text).catch(({ message }) => (problem = message));
+    }
+    await blur(tab);
+    await user.addEyes(tab.page);
+    await tab.page.close();
+    stage.people.pop();
+    return problem;
+  },
+  async readToEnd({ user, team, channel }) {
+    const root = await team.post(channel, user.api);
+    await times(20, () => team.reply(channel, root));
+    await user.go("#/activity");
+    await user.go(`#/c/${channel}/${root.seq}/thread`);
+    await user.person.page.setViewportSize({ width: WIDTHS[0], height: 800 });
+    let counts;
+    const hasNoBadge = async () => {
+      // Whoever is at the end already cannot scroll there, and takes the way up that the page offers.
+      await user.person.page.evaluate(() => document.querySelectorAll('.stage:has(> [data-testid="jump-newest"][hidden]) > [data-testid="jump-unread"]:not([hidden])').forEach((it) => it.click()));
+      await user.isIdle();
+      await user.person.page.evaluate(() => [false, true].forEach((isThread) => globalThis.eyes.look(isThread, 1e6)));
+      await user.isIdle();
+      const thread = (await user.api.must("GET", "/v1/threads?messages=false")).items.find(({ id }) => id === root.id);
+      counts = `${await user.person.row(`#${channel}`).getAttribute("data-unread")} and ${thread.unread}`;
+      return counts === "0 and 0";
+    };
+    return eventually("the badges are gone", hasNoBadge).then(() => null, () => `the channel and its thread keep ${counts} unread`);
   },
 };
 
@@ -134,9 +216,13 @@ class Team {
   }
 
   async post(channel, by = this.writer, more = {}) {
-    const message = { ...(await by.send(`#${channel}`, `message ${(this.count += 1)}`, more)), by };
+    const message = { ...(await by.send(`#${channel}`, `message ${(this.count += 1)}${" that wraps".repeat(this.count % 5 === 0 ? 14 : 0)}`, more)), by };
     if (by === this.writer) this.messages.get(channel).push(message);
     return message;
+  }
+
+  lastSeq(channel) {
+    return Math.max(...this.messages.get(channel).map(({ seq }) => seq));
   }
 
   async target(channel) {
@@ -176,15 +262,16 @@ class User {
     await api.must("POST", "/v1/channels/small/join");
     const person = await stage.person(node);
     await person.page.addInitScript(watchPage, { seed: SEED + node, delayMaxMs: DELAY_MAX_MS });
+    await person.page.addInitScript(watchEyes);
     await person.page.reload();
     await person.signIn(name, stage.director.password);
-    return Object.assign(new User(), { name, node, api, person, read: new Map(), anchor: null });
+    return Object.assign(new User(), { name, node, api, person, read: new Map(), seen: new Set(), anchor: null });
   }
 
   /** Marks everything as read on another device. */
   async readAll() {
     await this.api.must("POST", "/v1/read-all");
-    for (const [channel, upto] of await this.markers()) this.mayHaveRead(channel, upto);
+    for (const [channel, upto] of await this.markers()) for (const key of [channel, `${channel} threads`]) this.mayHaveRead(key, upto);
   }
 
   mayHaveRead(channel, upto) {
@@ -205,10 +292,46 @@ class User {
     this.anchor = null;
   }
 
+  async openAtEnd(channel) {
+    await this.go("#/activity");
+    await this.readAll();
+    await this.person.unread(`#${channel}`, 0);
+    await this.go(`#/c/${channel}`);
+  }
+
+  async scrollBack(team, channel) {
+    await times(40, () => team.post(channel));
+    await this.openAtEnd(channel);
+    await this.scroll(-600);
+    await this.remember();
+  }
+
+  /** Adds what a page has recorded. */
+  async addEyes(page) {
+    const { seen, skipped } = await page.evaluate(() => ({ seen: globalThis.eyes.seen, skipped: globalThis.eyes.skipped }));
+    for (const [key, seqs] of Object.entries(seen)) for (const seq of Object.keys(seqs)) this.seen.add(`${key} ${seq}`);
+    for (const [key, upto] of Object.entries(skipped)) this.mayHaveRead(key, upto);
+  }
+
+  /** Returns a message that has become read although it was neither seen nor skipped. */
+  async findUnseen(team) {
+    const [markers, threads] = [new Map(await this.markers()), (await this.api.must("GET", "/v1/threads?messages=false")).items];
+    await this.addEyes(this.person.page);
+    for (const [channel, messages] of team.messages) {
+      for (const { seq, thread, thread_only } of messages) {
+        const inThread = threads.find((it) => it.conversation === `#${channel}` && it.seq === thread)?.read_upto;
+        for (const [key, marker] of [[channel, thread_only ? 0 : markers.get(channel)], [`${channel} threads`, inThread]]) {
+          if (seq <= marker && seq > (this.read.get(key) ?? 0) && !this.seen.has(`${key} ${seq}`)) return (this.mayHaveRead(key, marker), `${key} ${seq}`);
+        }
+      }
+    }
+    return null;
+  }
+
   /** Records the rows in view, after scrolling by `by` pixels. */
   async scroll(by) {
     await this.isIdle();
-    const anchor = await this.person.page.evaluate((pixels) => globalThis.watched.scroll(pixels), by);
+    const anchor = await this.person.page.evaluate((pixels) => globalThis.eyes.look(false, pixels), by);
     const last = anchor && (await this.api.must("GET", `/v1/channels/${anchor.channel}/messages?limit=1&collapsed=true`)).items[0];
     this.anchor = anchor && { ...anchor, isAtEnd: anchor.rows.some(({ seq }) => seq >= last.seq) };
   }
@@ -217,12 +340,11 @@ class User {
     return this.scroll(0);
   }
 
-  async checkView() {
+  async checkView(team) {
     await this.isIdle();
-    const markers = await this.markers();
-    const { now, reached } = await this.person.page.evaluate(() => ({ now: globalThis.watched.scroll(0), reached: globalThis.watched.reached }));
-    const unseen = markers.find(([channel, upto]) => upto > Math.max(reached[channel] ?? 0, this.read.get(channel) ?? 0));
-    if (unseen) return `${this.name} has read ${unseen}, but reached only ${JSON.stringify(reached)}`;
+    const unseen = await this.findUnseen(team);
+    if (unseen) return `${this.name} has read ${unseen} without seeing it`;
+    const now = await this.person.page.evaluate(() => globalThis.eyes.look());
     if (!this.anchor || this.anchor.isAtEnd) return null;
     // Rows change their heights, so the view has moved only if every row has.
     const isInPlace = (row) => now?.rows.some(({ seq, top, bottom }) => seq === row.seq && Math.min(Math.abs(top - row.top), Math.abs(bottom - row.bottom)) <= 2);
@@ -231,14 +353,19 @@ class User {
 
   async compare(stage) {
     const { page } = this.person;
-    const [{ hash }, view] = [new URL(page.url()), await page.evaluate(() => globalThis.watched.scroll(0))];
+    const { hash } = new URL(page.url());
+    const isThread = hash.endsWith("/thread");
+    const view = await page.evaluate((isThread) => globalThis.eyes.look(isThread), isThread);
     const fresh = await stage.tab(page.context(), this.node, "assets/icon.svg");
     await fresh.page.addInitScript(markNothingAsRead);
-    const isThread = hash.endsWith("/thread");
-    await fresh.page.goto(`${fresh.url}/${view?.rows.length > 0 && !isThread ? `#/c/${view.channel}/${view.rows[view.rows.length >> 1].seq}` : hash}`);
+    await fresh.page.goto(`${fresh.url}/${view?.rows.length > 0 ? `${isThread ? hash : `#/c/${view.channel}`}/${view.rows[view.rows.length >> 1].seq}` : hash}`);
     await fresh.isIn(this.name);
-    const seqs = view && !isThread ? view.rows.map(({ seq }) => seq) : null;
-    const both = () => Promise.all([page, fresh.page].map((it) => it.evaluate(shown, { seqs, parent: isThread ? ".thread" : ".main > :not([hidden])" })));
+    const seqs = view?.rows.map(({ seq }) => seq) ?? null;
+    const both = async () => {
+      const [live, expected] = await Promise.all([page, fresh.page].map((it) => it.evaluate(shown, { seqs, parent: isThread ? ".thread" : ".main > :not([hidden])" })));
+      // The Threads view also keeps the replies that have been read since it opened.
+      return [hash === "#/threads" && expected.length > 0 ? live.filter((row) => expected.includes(row)) : live, expected];
+    };
     let pages;
     await eventually("both show the same", async () => isDeepStrictEqual(...(pages = await both()))).catch(() => {});
     await fresh.page.close();
@@ -257,15 +384,15 @@ function markNothingAsRead() {
 /** Runs in the page: what each message shows. */
 function shown({ seqs, parent }) {
   const rows = [...document.querySelectorAll(`${parent} .message`)].filter(({ dataset }) => seqs?.includes(Number(dataset.seq)) ?? true);
-  // Unreads keeps its cards in the order in which they appeared.
-  const cardOf = (row) => row.closest(".unread-group")?.dataset.conversation ?? "";
+  // Unreads and Threads keep their cards in the order in which they appeared.
+  const cardOf = (row) => row.closest(".card")?.dataset.conversation ?? row.closest(".card")?.dataset.id ?? "";
   rows.sort((one, other) => cardOf(one).localeCompare(cardOf(other)));
   const part = (row, testid) => row.querySelector(`[data-testid="${testid}"]`);
   const reactions = (row) => [...row.querySelectorAll(".reaction")].map(({ dataset }) => dataset.emoji + dataset.count).sort();
   return rows.map((row) => JSON.stringify([row.dataset.id, part(row, "message-text").textContent, row.dataset.edited, part(row, "pinned") !== null, part(row, "replies")?.dataset.count, reactions(row)]));
 }
 
-/** Runs in the page: delays its responses, and records the last message that has been in view in each channel. */
+/** Runs in the page: delays its responses. */
 function watchPage({ seed, delayMaxMs }) {
   let [state, running] = [seed, 0];
   const { fetch } = globalThis;
@@ -281,23 +408,10 @@ function watchPage({ seed, delayMaxMs }) {
       running -= Number(isCounted);
     }
   };
-  const reached = {};
-  const scroll = (pixels) => {
-    const log = document.querySelector('[data-testid="messages"]');
-    if (!log?.checkVisibility()) return null;
-    if (pixels !== 0) log.scrollTop += pixels;
-    const [box, channel] = [log.getBoundingClientRect(), log.closest("[data-conversation]").dataset.conversation.slice(1)];
-    const all = [...log.querySelectorAll("[data-seq]")].map((row) => ({ seq: Number(row.dataset.seq), ...row.getBoundingClientRect().toJSON() }));
-    const rows = all.filter(({ top, bottom }) => bottom > box.top && top < box.bottom).map(({ seq, top, bottom }) => ({ seq, top, bottom }));
-    reached[channel] = Math.max(reached[channel] ?? 0, ...rows.map(({ seq }) => seq));
-    return { channel, rows };
-  };
-  new MutationObserver(() => scroll(0)).observe(document, { childList: true, subtree: true, attributeFilter: ["hidden"] });
-  addEventListener("scroll", () => scroll(0), true);
   const isIdleNow = () => running === 0 && !document.querySelector('[aria-busy="true"]') && document.querySelector('[data-testid="banner"][data-state="connected"]');
   const isIdle = async () => {
     for (let frames = 0; frames < 4; frames += 1) if (!(await new Promise(requestAnimationFrame).then(isIdleNow))) return false;
     return true;
   };
-  globalThis.watched = { reached, scroll, isIdle };
+  globalThis.watched = { isIdle };
 }

@@ -1,9 +1,11 @@
-// The everyday workflows in WebKit: signing in, writing, a thread, uploads, an outage with a reload, and a failover.
+// The everyday workflows in WebKit: signing in, writing, a thread, uploads, an outage with a start from a snapshot,
+// and a failover.
 
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 
 import { testId } from "../stage/firefox.mjs";
+import { storedText } from "../stage/storage.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { KEYS } from "../stage/webkit.mjs";
 
@@ -120,11 +122,19 @@ async function catchingUp(ann, account, ben) {
 /** The browser keeps no `Blob`, so the photo survives the reload only as bytes. */
 async function outage(stage, ann, ben) {
   const { director } = stage;
+  await open(ann, "#/account/profile", testId("keep-messages"));
+  await ann.click(testId("keep-messages"));
+  await eventually("the snapshot is written", async () => (await ann.evaluate(storedText)).includes("line 30"));
+  await open(ann, "#/c/talk", COMPOSER);
   for (const node of [2, 3]) await director.kill(node);
   await send(ann, "during the outage", "plain.jpg");
   await ann.sees(testId("message", { state: "pending" }), "during the outage");
   await eventually("all is stored", () => ann.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))));
   await ann.reload();
+  await ann.sees(SENT, "line 30");
+  await ann.sees(testId("message", { state: "pending" }), "during the outage");
+  await ann.sees(testId("banner"), "Last updated");
+  await ann.inspect("snapshot");
   await director.spawn(2);
   await director.start(3);
   await ann.sees(SENT, "during the outage");

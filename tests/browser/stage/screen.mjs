@@ -27,6 +27,14 @@ export function boxHolds(person, text) {
   return eventually(`the message box holds "${text}"`, async () => (await person.at("composer").inputValue()) === text);
 }
 
+/** Whether a message is in the visible part of its list. */
+export function isOnScreen(message) {
+  return message.evaluateAll((all) => all.some((row) => {
+    const [{ top, bottom }, list] = [row.getBoundingClientRect(), row.closest(".messages").getBoundingClientRect()];
+    return top >= list.top && bottom <= list.bottom + 1;
+  }));
+}
+
 export function navigate(person, hash) {
   return person.page.evaluate((to) => void (location.hash = to), hash);
 }
