@@ -270,16 +270,24 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         Ok(())
     }
 
+    /// The indexes of the checkpoints that a node offers for comparison, newest first.
+    fn compared_indexes(&self, node: NodeId) -> Vec<u64> {
+        let process = self.machines[&node].process.iter();
+        let checksums =
+            process.flat_map(|it| it.runtime.shared.history.comparison_report().checksums);
+        checksums.map(|it| it.0).collect()
+    }
+
+    /// Whether a node reports later checkpoints, but not this one.
+    fn has_skipped(&self, node: NodeId, index: u64) -> bool {
+        let indexes = self.compared_indexes(node);
+        indexes.first() > Some(&index) && !indexes.contains(&index)
+    }
+
     /// Whether the node has peers, and none has skipped its newest checkpoint for a later one.
     fn could_be_confirmed(&self, node: NodeId) -> bool {
-        let indexes = |node: &NodeId| {
-            let process = self.machines[node].process.as_ref()?;
-            let checksums = process.runtime.shared.history.comparison_report().checksums;
-            Some(Vec::from_iter(checksums.into_iter().map(|it| it.0)))
-        };
-        let newest = indexes(&node).and_then(|it| it.first().copied()).unwrap_or(0);
-        let has_skipped = |it: Vec<u64>| it.first() > Some(&newest) && !it.contains(&newest);
-        self.machines.len() > 1 && !self.machines.keys().filter_map(indexes).any(has_skipped)
+        let newest = self.compared_indexes(node).first().copied().unwrap_or(0);
+        self.machines.len() > 1 && !self.machines.keys().any(|it| self.has_skipped(*it, newest))
     }
 
     fn check_installed(&mut self, node: NodeId, id: CheckpointId) -> Checked {
@@ -297,7 +305,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         }
         // A database that is reopened has passed the checkpoints before it, and reports none of them.
         let (now, mut peers) = (self.queue.now(), self.machines.iter().filter(|it| *it.0 != node));
-        let has_witness = peers.any(|(_, peer)| now.since(peer.off_until) > RESTART_TIME);
+        let has_witness = peers.any(|(peer, machine)| {
+            now.since(machine.off_until) > RESTART_TIME && !self.has_skipped(*peer, id.index)
+        });
         let disputes = self.disputes();
         let host = &disputes.hosts[&node];
         let is_compared = disputes.is_calm && has_witness;
