@@ -12,6 +12,7 @@ export class FramePacer {
     this.draw = draw;
     this.count = 0;
     this.isWaiting = false;
+    this.isInBurst = false;
     /** Until this time, a frame belongs to the burst whose last batch was just drawn. */
     this.burstUntil = 0;
   }
@@ -19,17 +20,18 @@ export class FramePacer {
   frame() {
     if (!this.isWaiting) {
       this.isWaiting = true;
-      if (performance.now() > this.burstUntil) this.count = 0;
+      this.count = 0;
+      this.isInBurst = performance.now() <= this.burstUntil;
       setTimeout(() => this.endBatch(), BATCH_MS);
     }
     this.count += 1;
-    if (this.count <= IMMEDIATE_MAX) this.draw();
+    if (!this.isInBurst && this.count <= IMMEDIATE_MAX) this.draw();
   }
 
   endBatch() {
     this.isWaiting = false;
-    if (this.count <= IMMEDIATE_MAX) return;
-    this.burstUntil = performance.now() + BATCH_MS;
-    this.draw();
+    // A small batch ends the burst. Otherwise a lively conversation would be late from then on.
+    if (this.count > IMMEDIATE_MAX) this.burstUntil = performance.now() + BATCH_MS;
+    if (this.count > IMMEDIATE_MAX || this.isInBurst) this.draw();
   }
 }

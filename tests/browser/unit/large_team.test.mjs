@@ -21,6 +21,23 @@ test("a burst of frames is drawn in one batch", ({ mock }) => {
   assert.equal(draws, IMMEDIATE_MAX + 1);
 });
 
+test("a slow stream after a burst is drawn at once again", ({ mock }) => {
+  mock.timers.enable();
+  let draws = 0;
+  const pacer = new FramePacer(() => (draws += 1));
+  for (const frames of [600, 1]) {
+    for (let frame = 0; frame < frames; frame += 1) pacer.frame();
+    mock.timers.tick(BATCH_MS);
+    // The timers are mocked, but the clock is not: the next batch begins at the latest moment that continues a burst.
+    const { burstUntil } = pacer;
+    if (frames > 1) mock.method(performance, "now", () => burstUntil);
+  }
+  const [before, later] = [draws, performance.now() + BATCH_MS];
+  mock.method(performance, "now", () => later);
+  pacer.frame();
+  assert.deepEqual([before, draws], [IMMEDIATE_MAX + 2, IMMEDIATE_MAX + 3]);
+});
+
 test("trimming keeps what is in sight, and what is in use within a limit", () => {
   const range = (length, center, ...inUse) => {
     const conversation = { ...newConversation("#a"), messages: Array.from({ length }, (_, index) => ({ seq: index + 1 })) };
