@@ -6,6 +6,7 @@
 // - Only the app shell is intercepted and cached: the page and its icon, without a query.
 // - The network comes first, and the cache holds only the build that a node served last. An upgrade therefore
 //   takes effect at the next load, and the cache holds no message.
+// - A device with a snapshot opens the cached page at once, except on a reload. That page offers a newer build.
 
 const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (self));
 
@@ -21,6 +22,8 @@ const CACHE_PREFIX = 'holdfast-shell-';
 const RESPONSE_TIMEOUT_MS = 3_000;
 /** Limits the worker's own downloads, because it cannot show notifications until it is installed. */
 const DOWNLOAD_TIMEOUT_MS = 15_000;
+/** The database of `snapshot/database.js`, which exists only while it has a snapshot. */
+const SNAPSHOT_DATABASE = 'holdfast-snapshot';
 const RESUBSCRIBE_TAG = 'holdfast-resubscribe';
 /** The contents of `lang/worker.json`, which the node puts in front of this script. */
 const { texts } = /** @type {{texts: Record<string, {resubscribe: string}>}} */ (/** @type {unknown} */ (self));
@@ -32,14 +35,15 @@ worker.addEventListener('install', (event) => {
 });
 
 worker.addEventListener('fetch', (event) => {
-  const { method, mode, url } = event.request;
+  const { method, mode, url, cache } = event.request;
   const { origin, pathname, search } = new URL(url);
   if (method !== 'GET' || origin !== worker.location.origin || search !== '') return;
   if (pathname === PAGE && mode === 'navigate') {
     const response = fetch(event.request);
     // A response that comes too late for this load still replaces the cached build.
     event.waitUntil(response.then((page) => saveShell(page.clone())).catch(() => {}));
-    event.respondWith(networkFirst(PAGE, response));
+    const isReload = cache === 'no-cache' || cache === 'reload';
+    event.respondWith(isReload ? networkFirst(PAGE, response) : pageForSnapshot().catch(() => undefined).then((page) => page ?? networkFirst(PAGE, response)));
   } else if (pathname === PAGE_ICON) {
     event.respondWith(networkFirst(PAGE_ICON, fetch(event.request)));
   }
@@ -65,6 +69,12 @@ async function bypassApi(event) {
 /** @param {string} path */
 function download(path) {
   return fetch(path, { signal: AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS) });
+}
+
+/** Returns the cached page, if this device has a snapshot for it to show. */
+async function pageForSnapshot() {
+  const databases = await indexedDB.databases();
+  return databases.some(({ name }) => name === SNAPSHOT_DATABASE) ? caches.match(PAGE, { ignoreVary: true }) : undefined;
 }
 
 /**

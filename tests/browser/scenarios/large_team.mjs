@@ -43,6 +43,10 @@ export async function play(stage) {
   await times(sized(1_500), (number) => writer.send("#room-0", `live ${number}`));
   await page.sees((await writer.send("#room-0", "the last live one")).text);
   found.liveRows = await page.at("message").count();
+  // The page has not shown every message of the burst. The new one would open at the first of those, and not follow the end.
+  await page.page.keyboard.press("Escape");
+  await page.unread("#room-0", 0);
+  await pause(SETTLE_MS);
   const fresh = await open("many");
   found.aged = await costRatio(page, fresh);
   await fresh.page.context().close();
@@ -70,12 +74,13 @@ export async function play(stage) {
 
   // The lists are as long as in use only if every channel has a last message.
   await times(sized(300), (number) => writer.send(`#room-${number}`, `the latest message in room ${number}, of a usual length`));
+  await writer.send("#room-0", "the very latest one");
   const [plain, keeping] = [await open("many"), await open("many")];
   await keeping.page.evaluate(() => (location.hash = "#/account/profile"));
   await keeping.at("keep-messages").check();
-  await eventually("the snapshot is written", async () => (await keeping.page.evaluate(storedText)).includes("the latest message in room 0"));
+  await eventually("the snapshot is written", async () => (await keeping.page.evaluate(storedText)).includes("the very latest one"));
   found.snapshot = await medianOf(async () => {
-    const [without, withOne] = [await slowStart(plain), await slowStart(keeping)];
+    const [without, withOne] = [await slowStart(plain, true), await slowStart(keeping, false)];
     found.startKb = without.bytes / 1_000;
     return withOne.ms / without.ms;
   });
@@ -83,12 +88,12 @@ export async function play(stage) {
 }
 
 /** Loads the page over a slow link. Returns the time to its first message, and the bytes of all API responses of the start. */
-async function slowStart(person) {
+async function slowStart(person, waitsForPage) {
   const { page, session, url } = person;
   await page.goto("about:blank");
   await session.send("Network.enable");
-  // The service worker's own requests would not be slowed down.
-  await session.send("Network.setBypassServiceWorker", { bypass: true });
+  // Without a snapshot, the service worker waits for the node, but its own requests would not be slowed down.
+  await session.send("Network.setBypassServiceWorker", { bypass: waitsForPage });
   await session.send("Network.emulateNetworkConditions", SLOW_LINK);
   await page.addInitScript(() => new MutationObserver(() => document.querySelector(".message") && (globalThis.firstMs ??= performance.now())).observe(document, { childList: true, subtree: true }));
   await page.goto(`${url}/#/c/room-0`);

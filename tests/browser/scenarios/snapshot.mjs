@@ -165,7 +165,7 @@ async function endedSession({ stage, ann, api, has }) {
 }
 
 /** A short erasure deadline ends a snapshot while it is shown, and an owner can forbid it. */
-async function forbidden({ ann, ben, has }) {
+async function forbidden({ stage, ann, ben, has }) {
   await ben.must("PATCH", "/v1/admin/settings", { erase_within: 8 });
   await ann.page.reload();
   await eventually("it has the new deadline", async () => {
@@ -180,7 +180,14 @@ async function forbidden({ ann, ben, has }) {
   await ben.must("PATCH", "/v1/admin/settings", { erase_within: 3_600 });
   await goOnline(ann);
   await eventually("it is written again", () => has("corrected"));
-  await ben.must("PATCH", "/v1/admin/settings", { device_snapshots: false });
+  const owner = await stage.person(1, { hash: "#/team" });
+  await owner.page.evaluate(() => (navigator.standalone = true));
+  await owner.signIn("ben", stage.director.password);
+  await eventually("an installed app keeps one by default", async () => (await owner.page.evaluate(storedText)).includes("corrected"));
+  await owner.at("team-rules").click();
+  await owner.at("policy-device_snapshots").uncheck();
+  await eventually("it is forbidden", async () => !(await ben.must("GET", "/v1/me/snapshot-policy")).allowed);
+  await inspect(owner, "devices");
   await navigate(ann, "#/account/profile");
   await ann.page.reload();
   await ann.page.getByText("An owner has turned this off").waitFor();

@@ -9,7 +9,7 @@ const SOURCE = readFileSync(new URL("../../../bin/node/assets/service-worker.js"
 const TEXTS = JSON.parse(readFileSync(new URL("../../../bin/node/assets/lang/worker.json", import.meta.url), "utf8"));
 const ORIGIN = "https://chat.test";
 
-function startWorker(windows = []) {
+function startWorker(windows = [], globals = {}) {
   const [listeners, shown, opened] = [{}, [], []];
   const self = {
     location: new URL(ORIGIN),
@@ -22,7 +22,7 @@ function startWorker(windows = []) {
     },
     clients: { matchAll: async () => windows, openWindow: async (url) => opened.push(url) },
   };
-  runInNewContext(SOURCE, { self, URL });
+  runInNewContext(SOURCE, { self, URL, ...globals });
   const dispatch = (type, event) => new Promise((waitUntil) => listeners[type]({ ...event, waitUntil }));
   const push = (text) => dispatch("push", { data: text && { json: () => JSON.parse(text) } });
   return { self, listeners, dispatch, shown, opened, push, click: () => dispatch("notificationclick", { notification: shown.at(-1) }) };
@@ -83,5 +83,14 @@ test("only the app shell is intercepted", () => {
   const requests = [...paths.map((path) => ({ url: ORIGIN + path })), { url: "https://other.test/" }, { url: `${ORIGIN}/`, method: "POST" }];
   for (const request of requests) {
     listeners.fetch({ request: { method: "GET", mode: "navigate", ...request }, respondWith: () => assert.fail(request.url) });
+  }
+});
+
+test("only a device with a snapshot opens the cached page without waiting, and never on a reload", async () => {
+  const network = { status: 200, clone: () => ({ headers: new Headers() }) };
+  for (const [names, cache, expected] of [[["holdfast-snapshot"], "default", "cached"], [["holdfast-snapshot"], "no-cache", network], [["holdfast"], "default", network]]) {
+    const globals = { setTimeout() {}, fetch: async () => network, caches: { match: async () => "cached" }, indexedDB: { databases: async () => names.map((name) => ({ name })) } };
+    const request = { method: "GET", mode: "navigate", url: `${ORIGIN}/`, cache };
+    assert.equal(await new Promise((respondWith) => startWorker([], globals).listeners.fetch({ request, respondWith, waitUntil() {} })), expected);
   }
 });
