@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    Entry, Server, Settings, VALUE_BYTES_MAX,
+    Entry, MAIL_BYTES_MAX, Server, Settings, VALUE_BYTES_MAX,
     guard::{self, Stream},
 };
 
@@ -93,7 +93,8 @@ impl Connection {
         settings: &Settings,
         filter: &str,
     ) -> Result<SearchResult, Problem> {
-        let attributes = [&settings.login_attribute, &settings.id_attribute, "displayName", "cn"];
+        let attributes =
+            [&settings.login_attribute, &settings.id_attribute, "displayName", "cn", "mail"];
         let search = guard::run(&mut *self.0, |mut ldap| {
             async move {
                 let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(2));
@@ -142,6 +143,9 @@ fn to_person(entry: &SearchEntry, settings: &Settings) -> Option<Entry> {
         id: id.to_vec(),
         login: text(&settings.login_attribute)?,
         display_name: text("displayName").or_else(|| text("cn")),
+        mail: text("mail")
+            .map(|it| it.trim().to_owned())
+            .filter(|it| (1..=MAIL_BYTES_MAX).contains(&it.len())),
     })
 }
 

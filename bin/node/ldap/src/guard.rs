@@ -14,7 +14,7 @@ use tokio::{
 
 use crate::connection::Problem;
 
-/// Maximum size of a response. Only four attributes are requested.
+/// Maximum size of a response. Only a few attributes are requested.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Maximum responses to one request, including referrals.
 pub(crate) const MESSAGES_MAX: usize = 64;

@@ -36,6 +36,8 @@ pub use self::{
 pub const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of a name, and of an id.
 pub const VALUE_BYTES_MAX: usize = 256;
+/// Maximum size of an e-mail address, from RFC 5321.
+pub const MAIL_BYTES_MAX: usize = 254;
 /// Maximum size of a password.
 pub const PASSWORD_BYTES_MAX: usize = 1_024;
 
@@ -55,6 +57,8 @@ pub struct Entry {
     pub login: String,
     /// `displayName`, or else `cn`.
     pub display_name: Option<String>,
+    /// The first value of `mail`, unless it is empty, too long or not UTF-8. Its syntax is not checked.
+    pub mail: Option<String>,
 }
 
 /// The result of a search for one person.

@@ -46,11 +46,17 @@ fn result(id: u8, tag: u8, code: u8) -> Vec<u8> {
     message(id, tag, &[&[ENUMERATED, 1, code], &string(""), &string("a\x1b\nreason")])
 }
 
+fn attribute(name: &str, values: &[&[u8]]) -> Vec<u8> {
+    let values: Vec<u8> = values.iter().flat_map(string).collect();
+    element(SEQUENCE, &[&string(name), &element(SET, &[&values])])
+}
+
+fn ann_with(name: &str, values: &[&[u8]]) -> Vec<u8> {
+    let all = [attribute("uid", &[b"ann"]), attribute("id", &[b"1"]), attribute(name, values)];
+    message(SEARCH_ID, SEARCH_ENTRY, &[&string("uid=ann"), &element(SEQUENCE, &[&all.concat()])])
+}
+
 fn entry(dn: &str, ids: &[&[u8]]) -> Vec<u8> {
-    let attribute = |name: &str, values: &[&[u8]]| {
-        let values: Vec<u8> = values.iter().flat_map(string).collect();
-        element(SEQUENCE, &[&string(name), &element(SET, &[&values])])
-    };
     let all = [attribute("UID", &[b"ann"]), attribute("id", ids), attribute("cn", &[b"Ann"])];
     message(SEARCH_ID, SEARCH_ENTRY, &[&string(dn), &element(SEQUENCE, &[&all.concat()])])
 }
@@ -168,6 +174,24 @@ async fn only_one_complete_entry_is_a_person() {
         (found(&[entry("uid=ann", &[&[1; VALUE_BYTES_MAX + 1]])]), Lookup::Incomplete),
     ] {
         assert_eq!(lookup(response).await, Ok(expected));
+    }
+}
+
+#[tokio::test]
+async fn an_unusable_mail_address_is_left_out() {
+    let longest = "a".repeat(MAIL_BYTES_MAX);
+    for (values, expected) in [
+        (&[&b" ann@a.test "[..], b"other@a.test"][..], Some("ann@a.test")),
+        (&[longest.as_bytes()], Some(&longest[..])),
+        (&[&[b'a'; MAIL_BYTES_MAX + 1]], None),
+        (&[], None),
+        (&[b""], None),
+        (&[b"\xff@a.test"], None),
+    ] {
+        let Ok(Lookup::One(person)) = lookup(found(&[ann_with("mail", values)])).await else {
+            panic!("no entry with {values:?}")
+        };
+        assert_eq!(person.mail.as_deref(), expected);
     }
 }
 
