@@ -46,13 +46,18 @@ async fn try_rows(log: &Log) -> Result<Vec<u8>, Stopped> {
     }
 }
 
-async fn rows(log: &Log) -> Vec<u8> {
+pub(super) async fn rows(log: &Log) -> Vec<u8> {
     try_rows(log).await.unwrap()
 }
 
-/// Opens a node that is far behind. It copies the state again if the others have purged more meanwhile.
+/// Opens a node that is far behind.
 async fn open_behind(directory: &Path) -> Log {
     stops_to_open_again(&open(directory).await).await;
+    open_caught_up(directory).await
+}
+
+/// Opens a node after a state transfer. It copies the state again if the others have purged more meanwhile.
+pub(super) async fn open_caught_up(directory: &Path) -> Log {
     loop {
         let log = open(directory).await;
         match try_rows(&log).await {

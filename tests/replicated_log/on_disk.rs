@@ -187,7 +187,9 @@ async fn a_new_voter_and_a_restored_cluster_read_every_row() {
     assert!(matches!(timeout(PATIENCE, new.stopped()).await.unwrap(), Stopped::Transferred));
     assert!(!has_valid_mark(&second));
     log.backup(File::create(path("running")).unwrap()).await.unwrap();
-    assert_eq!(state_of(&second).await.rows, b"ab");
+    let new = super::disputes::open_caught_up(&second).await;
+    assert_eq!(super::disputes::rows(&new).await, b"ab");
+    new.close().await;
     log.close().await;
     backup_directory(&nodes[0], Rows::default(), File::create(path("stopped")).unwrap()).unwrap();
     for (backup, cluster) in [("running", "one"), ("stopped", "two")] {
