@@ -9,6 +9,7 @@ pub(crate) mod directory;
 pub(crate) mod passwords;
 pub(crate) mod registration;
 pub(crate) mod roles;
+pub(crate) mod usernames;
 
 use alloc::{borrow::ToOwned, string::String, sync::Arc, vec::Vec};
 use core::{cmp::Ordering, ops::Bound};
@@ -19,6 +20,7 @@ pub use self::{
     directory::{AccountName, AccountPage, AccountView},
     passwords::{NO_PASSWORD, PasswordHash},
     registration::{Register, Registration},
+    usernames::USERNAMES_MAX,
 };
 use crate::{
     id::{AccountId, ConversationId, SessionId},
@@ -138,7 +140,9 @@ impl Account {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Accounts {
     by_id: Map<AccountId, Arc<Account>>,
+    /// Only the current names.
     by_name: Map<Name, AccountId>,
+    usernames: usernames::Usernames,
     by_ordinal: Map<u32, AccountId>,
     /// The names of the accounts that are not deleted. Every read of a popular message looks up thousands.
     names_by_ordinal: Map<u32, Name>,
@@ -177,8 +181,10 @@ impl Accounts {
         next.or_else(|| self.by_id.first()).map(|(&id, _)| id)
     }
 
+    /// The account that has or had this name.
     pub(crate) fn id_of(&self, name: &str) -> Option<AccountId> {
-        self.by_name.get(name.as_bytes()).copied()
+        let name = name.as_bytes();
+        self.by_name.get(name).or_else(|| self.usernames.by_name.get(name)).copied()
     }
 
     /// The account with this ordinal.

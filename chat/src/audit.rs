@@ -244,6 +244,22 @@ pub enum AuditAction {
         /// Whether they are on.
         enabled: bool,
     },
+    /// A reset or claim link moved a single sign-on identity, and suspended its former account.
+    IdentityMoved {
+        /// The former account.
+        from: AccountId,
+        /// The link's account.
+        to: AccountId,
+    },
+    /// An account got another username.
+    UserRenamed {
+        /// The account.
+        account: AccountId,
+        /// Its name before.
+        from: Name,
+        /// Its name after.
+        to: Name,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -308,6 +324,8 @@ impl AuditAction {
             | Self::Suspended { account, .. }
             | Self::GuestEndSet { account, .. }
             | Self::SsoRefused { account }
+            | Self::IdentityMoved { from: account, .. }
+            | Self::UserRenamed { account, .. }
             | Self::ResetOpened { account }
             | Self::ResetRevoked { account }
             | Self::SecondFactorRemoved { account }

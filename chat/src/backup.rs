@@ -29,6 +29,8 @@ impl State {
             offsite: _,
             // Its links are removed below.
             email: _,
+            // Its addresses get no mail, because that is paused below.
+            directory_entries: _,
             // Paused below. Their cursors stay, so that delivery can resume.
             webhooks: _,
             delivery_cursors: _,

@@ -3,8 +3,8 @@
 //! Invariants:
 //! - An accepted batch has the effect of its parts in order. Each passes its own permission checks, and has its own
 //!   audit record and undo id.
-//! - A batch edits one object, so all events of its parts are equal, and it has that one. It holds no message body or
-//!   file data.
+//! - A batch edits one object, so all events of its parts are equal, and it has that one. A rename's event includes
+//!   those of the other changes to its account. A batch holds no message body or file data.
 //! - Only an admin's batch copies the state, which is not free. Any other is checked before its first part is applied.
 
 use alloc::{string::String, vec::Vec};
@@ -20,7 +20,7 @@ use crate::{
     },
     id::{AccountId, SessionId},
     limits::{LEVEL_17, STAMP_US_MAX},
-    outcome::CommandResponse,
+    outcome::{CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
     settings::SettingChange,
@@ -88,6 +88,7 @@ impl Part {
             Self::Team(
                 TeamAction::SetRole { user, .. }
                 | TeamAction::SetGuestEnd { user, .. }
+                | TeamAction::RenameUser { user, .. }
                 | TeamAction::Suspend { user, .. },
             ) => Object::User(user),
             Self::Team(
@@ -212,7 +213,8 @@ impl State {
             }
             let action = part.action(self)?;
             let (_, caused) = self.apply_action(entry, caller.account, caller.session, &action)?;
-            event = event.or(caused);
+            let is_rename = matches!(caused, Some(Event::AccountRenamed { .. }));
+            event = event.filter(|_| !is_rename).or(caused);
         }
         Ok((CommandResponse::SettingChanged, event))
     }

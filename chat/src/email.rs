@@ -57,7 +57,7 @@ pub struct Address {
     pub mailbox: [u8; 8],
 }
 
-/// An account's confirmed address.
+/// An account's confirmed address, or the one from its directory entry.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Contact {
     /// The address.
@@ -123,7 +123,7 @@ pub(crate) struct Email {
 }
 
 impl Address {
-    const fn is_valid(&self) -> bool {
+    pub(crate) const fn is_valid(&self) -> bool {
         self.sealed.ciphertext.len() <= SEALED_ADDRESS_BYTES_MAX
     }
 }
@@ -285,7 +285,9 @@ impl State {
             self.email.by_address.insert(address.hash, account);
             let contact = Contact {
                 address,
-                wants_notifications: true,
+                wants_notifications: self
+                    .directory_contact(account)
+                    .is_none_or(|it| it.wants_notifications),
                 notified_upto: self.applied(),
                 notified_us: 0,
             };
@@ -315,17 +317,27 @@ impl State {
         account: AccountId,
         is_on: bool,
     ) -> Result<(), Rejection> {
-        let contact = self.email.contacts.get_mut(&account).ok_or(Rejection::NoEmail)?;
-        if is_on && !contact.wants_notifications {
-            contact.notified_upto = entry.index;
+        self.notification_contact(account).ok_or(Rejection::NoEmail)?;
+        for contact in self.contacts_mut(account) {
+            if is_on && !contact.wants_notifications {
+                contact.notified_upto = entry.index;
+            }
+            contact.wants_notifications = is_on;
         }
-        contact.wants_notifications = is_on;
         Ok(())
+    }
+
+    /// Both addresses of an account. They change together, so that either can take the other's place.
+    fn contacts_mut(&mut self, account: AccountId) -> impl Iterator<Item = &mut Contact> {
+        let of_directory =
+            self.directory_entries.get_mut(&account).and_then(|it| it.contact.as_mut());
+        self.email.contacts.get_mut(&account).into_iter().chain(of_directory)
     }
 
     /// Removes all mails with their links, and pauses sending if the team uses e-mail, for a backup.
     pub(crate) fn pause_email(&mut self) {
-        self.settings.email_paused |= self.email.contacts.len() > 0;
+        let has_recipients = self.notified_accounts().next().is_some();
+        self.settings.email_paused |= has_recipients;
         for id in self.email.mails.keys() {
             self.invites.remove(&mails::invite_key(*id));
         }
@@ -337,6 +349,18 @@ impl State {
     #[must_use]
     pub fn contact(&self, account: AccountId) -> Option<&Contact> {
         self.email.contacts.get(&account)
+    }
+
+    /// The address for an account's notifications: the confirmed one, or else the directory's.
+    #[must_use]
+    pub fn notification_contact(&self, account: AccountId) -> Option<&Contact> {
+        self.contact(account).or_else(|| self.directory_contact(account))
+    }
+
+    /// The accounts that have [such an address](Self::notification_contact).
+    pub fn notified_accounts(&self) -> impl Iterator<Item = AccountId> {
+        let others = self.directory_contacts().filter(|(id, _)| self.contact(*id).is_none());
+        self.contacts().chain(others).map(|(id, _)| id)
     }
 
     /// All confirmed addresses.

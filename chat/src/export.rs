@@ -87,7 +87,7 @@ pub struct ExportedMessage {
     pub replies: Vec<(AccountId, u64)>,
     /// Each emoji, with the accounts that reacted with it.
     pub reactions: Vec<(String, Vec<AccountId>)>,
-    /// The mentioned accounts, with their usernames.
+    /// The mentioned accounts, once for each username that they have had.
     pub mentions: Vec<(AccountId, String)>,
     /// Whether everybody is mentioned.
     pub everyone: bool,
@@ -273,7 +273,11 @@ impl Selection<'_> {
             thread_only: annotations.threads.thread_only.contains(post.seq),
             replies,
             reactions: body.map(|_| self.reactions(post.seq)).unwrap_or_default(),
-            mentions: mentioned.map(|(id, name)| (id, name.to_owned())).collect(),
+            mentions: mentioned
+                .flat_map(|(id, name)| {
+                    self.state.former_names(id).chain([name]).map(move |it| (id, it.to_owned()))
+                })
+                .collect(),
             everyone: mentions().any(|ordinal| ordinal == EVERYONE),
             pinned: body.is_some() && annotations.pins.contains_key(&post.seq),
             files: body.map(|_| self.state.files_of(&meta).0).unwrap_or_default(),

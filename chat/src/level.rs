@@ -12,7 +12,7 @@ use crate::{
     id::AccountId,
     limits::{
         LEVEL_2, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17,
-        SWEEP_EVERY,
+        LEVEL_18, SWEEP_EVERY,
     },
     request::{RequestId, newest_old},
     state::{SECTIONS, State},
@@ -63,6 +63,9 @@ impl State {
         if level >= LEVEL_17 {
             self.undo.begin_counting_uptime(self.time_us());
             self.evict_link_images();
+        }
+        if level >= LEVEL_18 {
+            self.record_earlier_suspensions();
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

@@ -69,6 +69,8 @@ pub const TOPIC_BYTES_MAX: usize = 1 << 10;
 pub const GLOB_BYTES_MAX: usize = 64;
 /// Maximum size of a display name, in UTF-8.
 pub const DISPLAY_NAME_BYTES_MAX: usize = 64;
+/// The length of a person's display name from [`LEVEL_18`] on, so that all scripts get the same space.
+pub const DISPLAY_NAME_CHARS_MAX: usize = 100;
 /// Maximum size of a status text, in UTF-8.
 pub const STATUS_BYTES_MAX: usize = 128;
 /// Maximum size of an emoji, in UTF-8. The longest are families with skin tones.
@@ -372,6 +374,15 @@ pub fn topic(text: &str) -> Result<(), Rejection> {
 /// [`Rejection::ProfileInvalid`].
 pub fn display_name(text: &str) -> Result<(), Rejection> {
     line(text, DISPLAY_NAME_BYTES_MAX)
+}
+
+/// Validates a person's display name from [`LEVEL_18`] on: one line, or empty.
+///
+/// # Errors
+/// [`Rejection::ProfileInvalid`].
+pub fn full_name(text: &str) -> Result<(), Rejection> {
+    let fits = text.chars().nth(DISPLAY_NAME_CHARS_MAX).is_none();
+    if fits { line(text, usize::MAX) } else { Err(Rejection::ProfileInvalid) }
 }
 
 /// Validates a status: one line, or empty.

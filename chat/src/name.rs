@@ -23,7 +23,9 @@ impl Name {
         Self { bytes, len: text.len() }
     }
 
-    pub(crate) fn as_str(&self) -> &str {
+    /// The name.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
         str::from_utf8(self.borrow()).unwrap_or_default()
     }
 }

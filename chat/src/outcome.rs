@@ -324,6 +324,13 @@ pub enum Event {
         /// The account.
         account: AccountId,
     },
+    /// An account got another username. It may have changed in other ways too.
+    AccountRenamed {
+        /// The log index.
+        index: u64,
+        /// The account.
+        account: AccountId,
+    },
     /// A preference changed. Delivered only to the account's own devices.
     Preference {
         /// The log index.
@@ -474,6 +481,7 @@ impl Event {
             | Self::Deleted { index, .. }
             | Self::AccountDeleted { index, .. }
             | Self::AccountChanged { index, .. }
+            | Self::AccountRenamed { index, .. }
             | Self::Preference { index, .. }
             | Self::Expired { index, .. }
             | Self::Reaction { index, .. }
@@ -521,6 +529,7 @@ impl Event {
             | Self::MadePrivate { .. }
             | Self::AccountDeleted { .. }
             | Self::AccountChanged { .. }
+            | Self::AccountRenamed { .. }
             | Self::TeamChanged { .. }
             | Self::InviteAccepted { .. }
             | Self::ImportEnded { .. }
@@ -540,6 +549,7 @@ impl Event {
             | Self::Channel { .. }
             | Self::AccountDeleted { .. }
             | Self::AccountChanged { .. }
+            | Self::AccountRenamed { .. }
             | Self::Preference { .. }
             | Self::Expired { .. }
             | Self::Reaction { .. }

@@ -147,6 +147,7 @@ impl State {
         self.end_all_sessions(account);
         self.revoke_links_after_reset(account);
         self.identities.unlink(account);
+        self.forget_directory_entry(account);
         for bot in self.bots_of(account).collect::<Vec<_>>() {
             self.revoke_bot_secrets(bot);
         }

@@ -54,6 +54,8 @@ pub enum Permission {
     Export,
     /// Create, change and delete user groups.
     ManageUserGroups,
+    /// Change usernames. Admins can also change their own.
+    RenameUser,
 }
 
 /// The accounts that a permission can be used on.
@@ -114,10 +116,11 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners. Guests have none.
-pub const TEAM: [(Permission, [Scope; 3]); 21] = [
+pub const TEAM: [(Permission, [Scope; 3]); 22] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
+    (Permission::RenameUser, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::SetRole, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRegistration, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::RenameTeam, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),

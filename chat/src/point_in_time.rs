@@ -96,6 +96,7 @@ impl State {
             claims: _,
             undo: _,
             email: _,
+            directory_entries: _,
         } = self;
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)

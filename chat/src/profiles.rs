@@ -55,7 +55,8 @@ impl State {
         let before = self.profiles.get(&account).cloned().unwrap_or_default();
         let mut profile = before.clone();
         if let Some(name) = &change.display_name {
-            limits::display_name(name)?;
+            let has_long_names = self.level >= limits::LEVEL_18 && !self.is_bot(account);
+            if has_long_names { limits::full_name(name) } else { limits::display_name(name) }?;
             profile.display_name.clone_from(name);
         }
         if let Some(status) = &change.status {
@@ -105,7 +106,7 @@ pub(crate) const PROFILES: Section = Section {
         for (&account, profile) in state.profiles.iter() {
             let mut require = policy.about(account);
             require("deleted_account", state.is_undeleted(account));
-            require("invalid_name", limits::display_name(&profile.display_name).is_ok());
+            require("invalid_name", limits::full_name(&profile.display_name).is_ok());
             require("invalid_status", limits::status(&profile.status).is_ok());
             require("empty", !profile.is_empty());
         }

@@ -44,6 +44,7 @@ impl State {
             .chain(enrollments)
             .chain(self.offsite.setting().map(|setting| &setting.target))
             .chain(self.email.sealed_values())
+            .chain(self.directory_contacts().map(|(_, it)| &it.address.sealed))
             .chain(self.identities.sealed_values());
         let mut keys = Vec::new();
         for sealed in self.acme.sealed_values().chain(others).chain(self.push.sealed_values()) {
@@ -74,6 +75,7 @@ impl State {
         self.push.retain_sealed_with(keep);
         self.lapse_offsite(|sealed| sealed.key != keep);
         self.email.remove_sealed(|sealed| sealed.key != keep);
+        self.remove_directory_addresses(|sealed| sealed.key != keep);
         self.identities.remove_refresh_tokens(|sealed| sealed.key != keep);
         self.webhooks.retain(|webhook| webhook.endpoint.key == keep);
         self.slash_commands.retain(|command| command.endpoint.key == keep);
@@ -104,6 +106,7 @@ impl State {
         self.second_factors = Map::new();
         self.enrollments = Map::new();
         self.email.remove_sealed(|_| true);
+        self.remove_directory_addresses(|_| true);
         self.identities.remove_refresh_tokens(|_| true);
         self.push.key = None;
         self.push.remove_subscriptions();

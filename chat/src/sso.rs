@@ -3,7 +3,9 @@
 //! The proposing node verifies the ID token. An identity is the SHA-256 of issuer and subject, and is never matched to
 //! an account by name or e-mail address.
 
+pub(crate) mod directory_entry;
 pub(crate) mod last_check;
+pub(crate) mod moves;
 pub(crate) mod recheck;
 
 use alloc::{format, string::String};
@@ -11,7 +13,10 @@ use core::iter;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::recheck::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked};
+pub use self::{
+    directory_entry::DirectoryEntry,
+    recheck::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked},
+};
 use self::{last_check::LastCheck, recheck::Grant};
 use crate::{
     accounts::{Account, Role, passwords::NO_PASSWORD},
@@ -103,6 +108,8 @@ pub(crate) struct Identities {
     grants: Map<AccountId, Grant>,
     /// Only of linked accounts, and only since their last sign-in at the provider.
     checks: Map<AccountId, LastCheck>,
+    /// The log time since which each linked account has been suspended.
+    suspensions: Map<AccountId, u64>,
 }
 
 impl Identities {
@@ -135,6 +142,7 @@ impl Identities {
     }
 
     pub(crate) fn unlink(&mut self, account: AccountId) {
+        self.suspensions.remove(&account);
         self.checks.remove(&account);
         self.grants.remove(&account);
         if let Some(linked) = self.by_account.get_mut(&account) {
@@ -143,6 +151,7 @@ impl Identities {
     }
 
     pub(crate) fn forget(&mut self, account: AccountId) {
+        self.suspensions.remove(&account);
         self.checks.remove(&account);
         self.grants.remove(&account);
         if let Some(linked) = self.by_account.remove(&account) {
@@ -190,30 +199,42 @@ impl State {
             return Applied::rejected(Rejection::Malformed);
         }
         let admitted = match known {
-            Some(account) => self.admit_known(entry, account, login, check).map(|()| account),
-            None => {
-                request::check_unowned(request, entry).and_then(|()| self.sign_up(entry, login))
+            Some(account) => {
+                self.admit_known(entry, account, login, check).map(|holder| (account, holder))
             }
+            None => request::check_unowned(request, entry)
+                .and_then(|()| self.sign_up(entry, login))
+                .map(|account| (account, Some(account))),
         };
-        Applied::fresh(admitted.and_then(|account| {
+        Applied::fresh(admitted.and_then(|(account, changed)| {
             self.identities.link(account, login.identity, entry.time_us, refresh_token);
             let expires_us = Some(entry.time_us + SSO_LIFETIME_US);
             let response = self.open_session_until(entry, account, login.token_hash, expires_us)?;
             self.remember(account, request, body_hash, Ok(response));
-            let created = Event::AccountChanged { index: entry.index, account };
-            Ok((response, known.is_none().then_some(created)))
+            let index = entry.index;
+            Ok((response, changed.map(|account| Event::AccountChanged { index, account })))
         }))
     }
 
+    /// Returns the account that has lost the identity, if it was moved.
     fn admit_known(
         &mut self,
         entry: Entry,
         account: AccountId,
         login: &SsoLogin,
         check: Option<CodeCheck>,
-    ) -> Result<(), Rejection> {
-        self.check_identity_free(account, &login.identity)?;
+    ) -> Result<Option<AccountId>, Rejection> {
+        // Only an unused link leads to another account than the identity's own.
+        let holder = self.identities.account_of(&login.identity).filter(|it| *it != account);
+        if holder
+            .is_some_and(|it| !login.link.is_some_and(|link| self.may_move_identity(it, &link)))
+        {
+            return Err(Rejection::IdentityTaken);
+        }
         self.check_second_factor(entry, account, check)?;
+        if let Some(holder) = holder {
+            self.release_identity(entry, holder, account);
+        }
         if let Some(link) = login.link
             && self.unused_reset_link(&link, entry.time_us).is_some()
         {
@@ -223,7 +244,7 @@ impl State {
                 self.replace_password(account, NO_PASSWORD);
             }
         }
-        Ok(())
+        Ok(holder)
     }
 
     fn sign_up(&mut self, entry: Entry, login: &SsoLogin) -> Result<AccountId, Rejection> {
@@ -261,13 +282,6 @@ impl State {
         iter::once(String::from(name)).chain(numbered).find(|name| self.is_free_username(name))
     }
 
-    fn check_identity_free(&self, by: AccountId, identity: &TokenHash) -> Result<(), Rejection> {
-        match self.identities.account_of(identity) {
-            Some(other) if other != by => Err(Rejection::IdentityTaken),
-            Some(_) | None => Ok(()),
-        }
-    }
-
     /// Links an identity, in place of any earlier one.
     pub(crate) fn link_identity(
         &mut self,
@@ -279,10 +293,16 @@ impl State {
         if !refresh_token.is_none_or(recheck::is_token) {
             return Err(Rejection::Malformed);
         }
-        self.check_identity_free(account, &identity)?;
+        let holder = self.identities.account_of(&identity);
+        if holder.is_some_and(|it| it != account) {
+            return Err(Rejection::IdentityTaken);
+        }
         // Otherwise someone could swap in an identity that the team cannot disable.
         if self.has_identity(account) {
             self.check_password_login(account)?;
+        }
+        if holder.is_none() {
+            self.forget_directory_entry(account);
         }
         self.identities.link(account, identity, entry.time_us, refresh_token);
         Ok((CommandResponse::SettingChanged, None))
@@ -295,6 +315,7 @@ impl State {
         self.check_password_login(account)?;
         self.check_has_password(account)?;
         self.identities.unlink(account);
+        self.forget_directory_entry(account);
         Ok((CommandResponse::SettingChanged, None))
     }
 

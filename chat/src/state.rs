@@ -164,6 +164,7 @@ pub struct State {
     pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
     pub(crate) highest_node_id: u64,
     pub(crate) offsite: Arc<offsite::Offsite>,
+    pub(crate) directory_entries: Map<AccountId, sso::directory_entry::StoredEntry>,
 }
 
 impl State {
@@ -227,6 +228,7 @@ impl State {
             bot_clients: Map::new(),
             highest_node_id: 0,
             offsite: Arc::default(),
+            directory_entries: Map::new(),
         }
     }
 
@@ -301,7 +303,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
-            highest_node_id offsite
+            highest_node_id offsite directory_entries
         }
     }
 
@@ -505,4 +507,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     assistants::ASSISTANT_POSTS,
     node_ids::HIGHEST_NODE_ID,
     offsite::OFFSITE,
+    sso::moves::SUSPENSIONS,
+    sso::directory_entry::DIRECTORY_ENTRIES,
+    accounts::usernames::USERNAMES,
 ];

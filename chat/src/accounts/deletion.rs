@@ -84,6 +84,7 @@ impl State {
             email,
             scheduled,
             // Removed by `remove_feature_data`.
+            directory_entries: _,
             second_factors: _,
             enrollments: _,
             preferences: _,
@@ -150,6 +151,7 @@ impl State {
     /// Removes what other features hold for the account.
     fn remove_feature_data(&mut self, account: AccountId) {
         self.drop_second_factor(account);
+        self.forget_directory_entry(account);
         self.remove_preferences_of(account);
         self.remove_saved_by(account);
         self.drop_resets(account);

@@ -102,7 +102,9 @@ impl State {
         limit: usize,
         matches: impl Fn(AccountId, AccountName<'_>) -> bool,
     ) -> Result<AccountPage, Rejection> {
-        let glob = Glob::parse(pattern)?;
+        // A whole former name finds its account, so that clients can follow old addresses.
+        let named = self.known_user(reader, &pattern.to_ascii_lowercase());
+        let glob = Glob::parse(named.map_or(pattern, |id| &self.account_known(id).name))?;
         let view = |id| {
             let account = self.accounts.get(id)?;
             let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());

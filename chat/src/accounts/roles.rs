@@ -98,6 +98,7 @@ impl State {
 
     pub(crate) fn set_suspended(&mut self, account: AccountId, suspended: bool) {
         self.accounts.update_role_or_suspension(account, |account| account.suspended = suspended);
+        self.record_suspension(account);
         self.end_all_sessions(account);
         self.drop_resets(account);
         if suspended {

@@ -8,7 +8,7 @@ use crate::{
     acme::AcmeRecord,
     apply::Entry,
     bots::{outgoing::Attempt, sockets::SocketStep},
-    command::class::{Class, RESERVE},
+    command::class::{Class, ERASES, RESERVE},
     delivery::{Delivered, StreamId},
     email::{AlertTime, MailKey, MailStep},
     id::AccountId,
@@ -18,7 +18,7 @@ use crate::{
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     scheduled::RepeatDue,
-    sso::Rechecked,
+    sso::{DirectoryEntry, Rechecked},
     state::State,
     uncertain_time::UncertainTime,
     uptime::Uptime,
@@ -80,6 +80,8 @@ pub enum SystemAction {
     NodeId(u64),
     /// Change the setting of off-site backups, or record their progress.
     Offsite(Box<OffsiteStep>),
+    /// Record a person's display name and address at the single sign-on provider.
+    DirectoryEntry(Box<DirectoryEntry>),
 }
 
 impl SystemAction {
@@ -108,6 +110,7 @@ impl SystemAction {
             Self::Alert(_) => Class(LEVEL_17, RESERVE),
             Self::NodeId(_) => Class(LEVEL_18, RESERVE),
             Self::Offsite(_) => Class(LEVEL_18, RESERVE),
+            Self::DirectoryEntry(_) => Class(LEVEL_18, RESERVE | ERASES),
         }
     }
 }
@@ -140,6 +143,9 @@ impl State {
             }
             SystemAction::Rechecked(result) => {
                 return Applied::fresh(self.record_recheck(entry, result));
+            }
+            SystemAction::DirectoryEntry(new) => {
+                return Applied::fresh(self.record_directory_entry(entry, new));
             }
             SystemAction::Preview(body, step) => {
                 return Applied::fresh(self.apply_preview_step(entry, *body, step));

@@ -12,7 +12,7 @@ use crate::{
     guests::GuestTerms,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
+    limits::{LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -207,6 +207,13 @@ pub enum TeamAction {
         /// The channel's name.
         channel: String,
     },
+    /// Give a person another username.
+    RenameUser {
+        /// The current username, or a former one.
+        user: String,
+        /// The new one, in lowercase.
+        name: String,
+    },
 }
 
 impl TeamAction {
@@ -248,6 +255,7 @@ impl TeamAction {
             Self::SetAbout(change) => Class(change.level(), TOKEN | GUEST | ERASES),
             Self::RemovePreviews(_) => Class(LEVEL_16, TOKEN | GUEST | RESERVE),
             Self::MakePrivate { .. } => Class(LEVEL_17, RESERVE),
+            Self::RenameUser { .. } => Class(LEVEL_18, ERASES),
         }
     }
 
@@ -317,6 +325,7 @@ impl State {
             TeamAction::RevokeReset { user } => self.revoke_reset(entry, by, user),
             TeamAction::DeleteChannel { channel } => self.delete_channel(entry, by, channel),
             TeamAction::MakePrivate { channel } => self.make_private(entry, by, channel),
+            TeamAction::RenameUser { user, name } => self.rename_user(entry, by, user, name),
             TeamAction::SetTeamName { name } => self.set_team_name(entry, by, name),
             TeamAction::AcceptInvite { token_hash } => self.accept_invite(entry, by, token_hash),
             TeamAction::DropSecrets { keep } => {

@@ -70,7 +70,7 @@ pub(crate) const FAILURES: Section = Section {
         policy.require(
             (),
             "missing_mail",
-            state.email.failures.keys().all(|key| state.email.contains(*key)),
+            state.email.failures.keys().all(|key| state.has_mail(*key)),
         );
     },
 };

@@ -4,7 +4,7 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Delivery, Email, MailId};
+use super::{Delivery, MailId};
 use crate::{
     id::AccountId,
     limits::{self, REASON_BYTES_MAX},
@@ -21,22 +21,27 @@ pub enum MailKey {
     Notification(AccountId),
 }
 
-impl Email {
-    pub(super) fn contains(&self, key: MailKey) -> bool {
+impl State {
+    pub(super) fn has_mail(&self, key: MailKey) -> bool {
         match key {
-            MailKey::Queued(id) => self.mails.contains_key(&id),
-            MailKey::Notification(account) => self.contacts.contains_key(&account),
+            MailKey::Queued(id) => self.email.mails.contains_key(&id),
+            MailKey::Notification(account) => self.notification_contact(account).is_some(),
         }
     }
-}
 
-impl State {
+    /// The directory's address has changed or is gone, so its failure no longer applies.
+    pub(crate) fn forget_notification_failure(&mut self, account: AccountId) {
+        if self.contact(account).is_none() {
+            self.email.failures.remove(&MailKey::Notification(account));
+        }
+    }
+
     pub(crate) fn record_mail_failure(
         &mut self,
         key: MailKey,
         reason: Option<&str>,
     ) -> Result<(), Rejection> {
-        self.email.contains(key).then_some(()).ok_or(Rejection::EmailLinkUnknown)?;
+        self.has_mail(key).then_some(()).ok_or(Rejection::EmailLinkUnknown)?;
         if let Some(reason) = reason {
             limits::line(reason, REASON_BYTES_MAX).or(Err(Rejection::Malformed))?;
             self.email.failures.insert(key, String::from(reason));
@@ -54,7 +59,7 @@ impl State {
                 mail.delivery != Delivery::Sent && self.is_mail_live(id, mail, now_us)
             }),
             MailKey::Notification(account) => {
-                self.is_active(account) && self.contact(account)?.wants_notifications
+                self.is_active(account) && self.notification_contact(account)?.wants_notifications
             }
         };
         self.email.failures.get(&key).filter(|_| is_wanted).map(String::as_str)

@@ -226,11 +226,13 @@ impl State {
                 mail.ok_or(Rejection::EmailLinkUnknown)?.delivery = delivery;
             }
             MailStep::Notified(account, upto) => {
-                let contact = self.email.contacts.get_mut(&account);
-                let contact = contact
+                self.notification_contact(account)
                     .filter(|it| it.notified_upto < upto && upto < entry.index)
                     .ok_or(Rejection::NoEmail)?;
-                (contact.notified_upto, contact.notified_us) = (upto, entry.clock_us);
+                for contact in self.contacts_mut(account) {
+                    contact.notified_upto = contact.notified_upto.max(upto);
+                    contact.notified_us = entry.clock_us;
+                }
             }
             MailStep::Unsubscribe(account) => self.set_mail_notifications(entry, account, false)?,
             MailStep::Sweep => {
@@ -313,7 +315,7 @@ impl State {
         }
     }
 
-    pub(super) fn usable_mail(&self, token: &TokenHash, time_us: u64) -> Option<&Mail> {
+    pub(crate) fn usable_mail(&self, token: &TokenHash, time_us: u64) -> Option<&Mail> {
         let (id, mail) = self.email.mail_by_token(token)?;
         self.is_mail_live(id, mail, time_us).then_some(mail)
     }

@@ -15,7 +15,7 @@ impl State {
     /// session or a recent sign-in there.
     #[must_use]
     pub fn may_be_mailed(&self, account: AccountId, now_us: u64) -> bool {
-        self.contact(account).is_some_and(|it| it.wants_notifications)
+        self.notification_contact(account).is_some_and(|it| it.wants_notifications)
             && self.is_active(account)
             && !self.has_guest_ended(account, now_us)
             && (!self.has_stale_sso(account, now_us) || !self.sessions(account, now_us).is_empty())

@@ -124,7 +124,9 @@ impl State {
 
     /// Whether a guest may receive an event that goes to the whole team. A new kind of event is hidden.
     pub(crate) fn guest_sees(&self, guest: AccountId, event: &Event) -> bool {
-        if let Event::AccountChanged { account, .. } = *event {
+        if let Event::AccountChanged { account, .. } | Event::AccountRenamed { account, .. } =
+            *event
+        {
             self.knows(guest, account)
         } else if let Event::AccountDeleted { index, .. } | Event::ChannelDeleted { index, .. } =
             *event

@@ -17,6 +17,8 @@ pub struct Details {
     pub reactions: Vec<(String, Vec<String>)>,
     /// The mentioned usernames, including thread participants for a reply, and `all` for everyone.
     pub mentions: Vec<String>,
+    /// Each former name of those users, and the current one. The text may use either.
+    pub renames: Vec<(String, String)>,
     /// The mentioned user groups that still exist, and `here` for `@here`.
     pub groups: Vec<String>,
     /// The number of replies in the thread that this message starts.
@@ -79,6 +81,7 @@ impl State {
         let mentions = conversation.annotations.mentions.of(at.seq).filter_map(|ordinal| {
             if ordinal == EVERYONE { Some("all".to_owned()) } else { self.name_by_ordinal(ordinal) }
         });
+        let mentions: Vec<String> = mentions.collect();
         let groups = conversation.annotations.mentions.groups_of(at.seq).filter_map(|group| {
             if group == HERE { Some("here".to_owned()) } else { self.user_groups.name(group) }
         });
@@ -106,7 +109,8 @@ impl State {
             files,
             expired_files,
             reactions,
-            mentions: mentions.collect(),
+            renames: self.renames_of(&mentions),
+            mentions,
             groups: groups.collect(),
             replies: summary.replies,
             repliers: summary.repliers().filter_map(|it| self.name_by_ordinal(it)).collect(),

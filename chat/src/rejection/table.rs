@@ -5,6 +5,7 @@ use alloc::{format, string::String};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    accounts::USERNAMES_MAX,
     api_tokens,
     bots::{self, outgoing, slash_commands},
     channels::titles::TITLE_BYTES_MAX,
@@ -231,8 +232,9 @@ rejections! {
         "remove another channel from the default channels first";
     ProfileInvalid: OutOfBounds, "profile_invalid",
         format!(
-            "display names can be up to {} bytes long and statuses up to {}; each must be a single line \
-             without leading or trailing spaces",
+            "display names can have up to {} characters ({} bytes for bots, or before an upgrade is complete), and \
+             statuses up to {} bytes; each must be a single line without leading or trailing spaces",
+            limits::DISPLAY_NAME_CHARS_MAX,
             limits::DISPLAY_NAME_BYTES_MAX,
             limits::STATUS_BYTES_MAX
         ),
@@ -459,7 +461,7 @@ rejections! {
         "sign in with your password and link it in your account settings, or ask an admin for an invite";
     IdentityTaken: Conflict, "identity_taken",
         "this identity is linked to another account",
-        "unlink it from the other account first";
+        "ask an admin to suspend that account, and then to issue a new link";
     IdentityMismatch: Forbidden, "identity_mismatch",
         "this identity is not linked to your account",
         "sign in at the provider as yourself";
@@ -585,4 +587,6 @@ rejections! {
         "a default channel can't be made private", "remove it from the default channels first";
     UndoPending: Conflict, "undo_pending",
         "a change of the channel's retention is in its undo period", "undo it, or wait until it takes effect";
+    TooManyNames: Conflict, "too_many_names",
+        at_most(USERNAMES_MAX, "usernames per account"), "choose one of its former names, which the audit log shows";
 }

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Two neighboring numbers are variants of one mailbox.
-fn address(number: u8) -> Address {
+pub(super) fn address(number: u8) -> Address {
     Address { sealed: sealed(number), hash: [number; 32], mailbox: [number / 2; 8] }
 }
 
@@ -32,12 +32,12 @@ fn apply(world: &mut World, body: Body) -> Outcome {
     world.apply(request, body).outcome
 }
 
-fn step(world: &mut World, step: MailStep) -> Outcome {
+pub(super) fn step(world: &mut World, step: MailStep) -> Outcome {
     apply(world, Body::System(SystemAction::Mail(step)))
 }
 
 /// Sends the newest waiting mail with this token.
-fn send(world: &mut World, token: u8) {
+pub(super) fn send(world: &mut World, token: u8) {
     let (id, _) = world.state.waiting_mails(world.clock_us).last().unwrap();
     step(world, MailStep::AddToken(id, [token; 32])).unwrap();
     step(world, MailStep::Finish(id, Delivery::Sent)).unwrap();
@@ -52,11 +52,11 @@ fn invite(to: u8) -> Action {
     })
 }
 
-fn set(to: u8) -> Action {
+pub(super) fn set(to: u8) -> Action {
     Action::Email(EmailAction::Set { to: address(to), password_generation: 0 })
 }
 
-const fn confirm(token: u8) -> Action {
+pub(super) const fn confirm(token: u8) -> Action {
     Action::Email(EmailAction::Confirm { token_hash: [token; 32] })
 }
 

@@ -301,15 +301,30 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain([("node_id", Body::System(SystemAction::NodeId(300)))])
         .chain(offsite_steps())
         .chain(acts_of_level_18())
+        .chain([("directory_entry", directory_entry())])
 }
 
-fn acts_of_level_18() -> [(&'static str, Body); 2] {
+fn directory_entry() -> Body {
+    let entry = crate::sso::DirectoryEntry {
+        account: AccountId(5),
+        identity: [1; 32],
+        display_name: Some("Ann".into()),
+        address: Some(super::email::address(10)),
+    };
+    Body::System(SystemAction::DirectoryEntry(entry.into()))
+}
+
+fn acts_of_level_18() -> [(&'static str, Body); 3] {
     let unread = MessageAction::UnreadInThread { message: MessageId(70_000) };
     let snapshots = TeamAction::Set(Setting::DeviceSnapshots(false));
-    [("unread_in_thread", Action::Message(unread)), ("device_snapshots", Action::Team(snapshots))]
-        .map(|(name, action)| {
-            (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
-        })
+    [
+        ("unread_in_thread", Action::Message(unread)),
+        ("device_snapshots", Action::Team(snapshots)),
+        ("rename_user", super::usernames::rename("ann", "anna")),
+    ]
+    .map(|(name, action)| {
+        (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
+    })
 }
 
 fn offsite_steps() -> [(&'static str, Body); 4] {

@@ -40,7 +40,7 @@ const fn begin(digest: u8) -> Action {
 }
 
 /// The usual team, whose owner olga has begun an import.
-fn importing() -> World {
+pub(super) fn importing() -> World {
     let mut world = team();
     raise(&mut world.state, LEVEL_13);
     must(&mut world, "olga", begin(1));
@@ -70,7 +70,7 @@ fn assert_no_effect(
     assert!(before == *after && applied.event.is_none(), "{applied:?} changed the state");
 }
 
-fn new_account(name: &str) -> NewAccount {
+pub(super) fn new_account(name: &str) -> NewAccount {
     NewAccount { name: name.into(), ..NewAccount::default() }
 }
 
@@ -113,7 +113,7 @@ impl World {
         applied
     }
 
-    fn step(&mut self, step: Step) -> Result<(), Rejection> {
+    pub(super) fn step(&mut self, step: Step) -> Result<(), Rejection> {
         self.submit(self.next_step(step)).outcome.map(drop)
     }
 
@@ -130,7 +130,7 @@ impl World {
     }
 
     /// Returns the account's id and final name.
-    fn import_account(&mut self, new: NewAccount) -> (AccountId, String) {
+    pub(super) fn import_account(&mut self, new: NewAccount) -> (AccountId, String) {
         self.step(Step::Account(new)).unwrap();
         self.state.imported_accounts(self.id("otto"), 0, 200).unwrap().pop().unwrap()
     }

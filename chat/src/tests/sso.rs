@@ -33,7 +33,7 @@ pub(super) fn person(identity: u8, name: &str) -> SsoLogin {
     }
 }
 
-fn sso_with(world: &mut World, login: SsoLogin, code: Option<Code>) -> Outcome {
+pub(super) fn sso_with(world: &mut World, login: SsoLogin, code: Option<Code>) -> Outcome {
     let (request, token_hash) = (world.request(), world.token());
     sign_in(world, request, FirstFactor::Sso(SsoLogin { token_hash, ..login }), code)
 }
@@ -49,7 +49,7 @@ const fn signup(rule: SsoSignup) -> Action {
     Action::Account(AccountAction::SetSsoSignup(rule))
 }
 
-const fn link(identity: u8) -> Action {
+pub(super) const fn link(identity: u8) -> Action {
     Action::Account(AccountAction::LinkIdentity {
         password_generation: 0,
         identity: [identity; 32],

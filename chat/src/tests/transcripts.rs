@@ -249,6 +249,7 @@ impl Play {
             Event::Saved { account, .. } => format!("{} saved something", name(*account)),
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),
             Event::AccountChanged { account, .. } => format!("{} changed", name(*account)),
+            Event::AccountRenamed { account, .. } => format!("{} was renamed", name(*account)),
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
             Event::MadePrivate { conversation, .. } => format!("channel {conversation} is private"),
             Event::Thread { seq, .. } => format!("thread {seq} changed"),

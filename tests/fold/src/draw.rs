@@ -109,7 +109,14 @@ impl Draw<'_> {
     }
 
     pub(crate) fn user(&self) -> String {
-        self.state.name(self.focus.other).unwrap_or_default()
+        self.any_name_of(self.focus.other)
+    }
+
+    /// One of the names that the account has had. It is the same throughout a command.
+    fn any_name_of(&self, account: AccountId) -> String {
+        let Some(current) = self.state.name(account) else { return String::new() };
+        let choice = usize::try_from(self.index() % 4).unwrap_or_default();
+        self.state.former_names(account).nth(choice).map_or(current, str::to_owned)
     }
 
     pub(crate) fn account(&mut self) -> AccountId {
@@ -120,7 +127,7 @@ impl Draw<'_> {
 
     pub(crate) fn username(&mut self) -> String {
         let known = Some(self.account()).filter(|id| self.known.accounts.binary_search(id).is_ok());
-        known.and_then(|id| self.state.name(id)).unwrap_or_default()
+        known.map(|id| self.any_name_of(id)).unwrap_or_default()
     }
 
     /// Usually an account that suits, and preferably the one in focus.

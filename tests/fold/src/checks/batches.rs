@@ -82,11 +82,13 @@ fn view(state: &State, by: AccountId, parts: &[Part]) -> String {
         }
         Part::Team(
             TeamAction::SetRole { user, .. }
+            | TeamAction::RenameUser { user, .. }
             | TeamAction::SetGuestEnd { user, .. }
             | TeamAction::Suspend { user, .. },
         ) => format!(
             "{:?}",
             state.account_named(user).map(|it| (
+                it.name,
                 it.role,
                 it.suspended,
                 state.guest_until_us(it.id)

@@ -126,7 +126,9 @@ fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<b
         Event::ChannelDeleted { conversation, .. } | Event::MadePrivate { conversation, .. } => {
             exists && before.reads(reader, conversation)
         }
-        Event::AccountChanged { account, .. } => exists && after.knows(reader, account),
+        Event::AccountChanged { account, .. } | Event::AccountRenamed { account, .. } => {
+            exists && after.knows(reader, account)
+        }
         // A guest also knows the former members who have written in their conversations.
         Event::AccountDeleted { account, .. } if !before.knows(reader, account) => return None,
         Event::ImportEnded { .. } => exists && !is_guest,

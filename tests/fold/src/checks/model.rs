@@ -247,6 +247,12 @@ impl Model {
                     .members
                     .extend(former.filter(|(id, _)| it.after.is_member(*id, conversation)));
             }
+            // A sign-in that changes an older account has taken its identity.
+            (Some(Event::AccountChanged { account, .. }), None)
+                if matches!(it.command.body(), Body::VerifiedSignIn(_)) =>
+            {
+                self.account(account).sessions.clear();
+            }
             (Some(Event::ImportEnded { .. }), _) => self.imported = 0,
             _ => {}
         }
@@ -261,6 +267,15 @@ impl Model {
             Action::SetPassword { .. } => self.account(by).sessions.retain(|it| *it == session),
             Action::Team(TeamAction::Suspend { user, suspended: true }) => {
                 self.account(self.names[user]).sessions.clear();
+            }
+            Action::Team(TeamAction::RenameUser { user, name }) => {
+                let id = self.names[user];
+                assert_eq!(
+                    *self.names.entry(name.clone()).or_insert(id),
+                    id,
+                    "{name} is given twice"
+                );
+                self.account(id).name.clone_from(name);
             }
             Action::Message(MessageAction::MarkAll) => {
                 for conversation in self.conversations.values_mut() {

@@ -24,7 +24,12 @@ recipes!(PARTS: Part, |d|
     1 => UserGroup(d.user_group(), d.variant(team::USER_GROUPS)),
 );
 
-const USER: [Kind; 3] = ["TeamAction::SetRole", "TeamAction::SetGuestEnd", "TeamAction::Suspend"];
+const USER: [Kind; 4] = [
+    "TeamAction::RenameUser",
+    "TeamAction::SetRole",
+    "TeamAction::SetGuestEnd",
+    "TeamAction::Suspend",
+];
 
 impl Draw<'_> {
     pub(super) fn batch(&mut self) -> Vec<Part> {

@@ -43,7 +43,7 @@ impl Draw<'_> {
         GuestTerms { until_us: self.maybe(Self::future_us) }
     }
 
-    fn address(&mut self) -> Address {
+    pub(super) fn address(&mut self) -> Address {
         let number = self.one_of([self.focus.actor.0, self.focus.other.0, self.index()]);
         Address {
             sealed: self.sealed(SEALED_ADDRESS_BYTES_MAX),

@@ -16,12 +16,12 @@ use chat::{
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
     email::AlertTime,
     limits::{
-        DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US,
-        TEXT_BYTES_MAX,
+        DAY_US, DISPLAY_NAME_BYTES_MAX, DISPLAY_NAME_CHARS_MAX, LEVEL_15, MENTIONS_MAX,
+        REASON_BYTES_MAX, SECOND_US, TEXT_BYTES_MAX,
     },
     offsite::{self, DAMAGED_MAX, OffsiteStep, TARGET_BYTES_MAX, Upload},
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
-    sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
+    sso::{self, REFRESH_TOKEN_BYTES_MAX, Rechecked},
     uncertain_time::{Confirmation, UncertainTime},
     uptime::{Uptime, UptimeTable},
 };
@@ -111,6 +111,12 @@ recipes!(SYSTEM: SystemAction, |d|
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     1 => Preview(d.own_links().map_or(0, |it| it.body), d.preview_result()),
     2 => MailFailure(d.mail_key(), d.maybe(|d| d.text(REASON_BYTES_MAX))),
+    4 => DirectoryEntry({
+        let identity = d.identity();
+        let account = d.state.sso_account(&identity, None, 0).unwrap_or(d.focus.actor);
+        let display_name = d.maybe(|d| d.text(DISPLAY_NAME_CHARS_MAX));
+        Box::new(sso::DirectoryEntry { account, identity, display_name, address: d.maybe(Draw::address) })
+    }),
     4 => Rechecked({
         let account = d.any(d.state.rechecked_accounts());
         let redeemed = d.state.refresh_token(account).map_or([0; 12], |it| it.nonce);

@@ -4,9 +4,9 @@ use chat::{
     AccountId, RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
     channels::titles::TITLE_BYTES_MAX,
     limits::{
-        DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, PAGE_MAX,
-        PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
-        TOPIC_BYTES_MAX,
+        DISPLAY_NAME_BYTES_MAX, DISPLAY_NAME_CHARS_MAX, GROUP_MAX, INVITE_CHANNELS_MAX,
+        INVITE_USES_MAX, PAGE_MAX, PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX,
+        STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX, TOPIC_BYTES_MAX,
     },
     link_previews::PreviewScope,
     mentions::HERE,
@@ -23,6 +23,7 @@ recipes!(ACTIONS: TeamAction, |d|
     1 => SetKeywords(d.list(KEYWORDS_MAX, |d| d.text(KEYWORD_BYTES_MAX))),
     2 => SetRole { user: d.user(), role: d.one_of([Role::Member, Role::Member, Role::Admin, Role::Owner, Role::Guest]) },
     2 => Suspend { user: d.user(), suspended: d.one_in(4) },
+    3 => RenameUser { user: d.user(), name: d.name() },
     3 => OpenReset { user: d.user(), token_hash: d.link() },
     3 => MakeInvite {
         token_hash: d.new_token(),
@@ -50,7 +51,10 @@ recipes!(ACTIONS: TeamAction, |d|
     }),
     1 => RemovePreviews(d.message()),
     1 => SetProfile(SetProfile {
-        display_name: d.maybe(|d| d.text(DISPLAY_NAME_BYTES_MAX)),
+        display_name: d.maybe(|d| {
+            let bytes = d.one_of([DISPLAY_NAME_BYTES_MAX, 2 * DISPLAY_NAME_CHARS_MAX]);
+            d.text(bytes)
+        }),
         status: d.maybe(|d| Status { text: d.text(STATUS_BYTES_MAX), until_us: d.maybe(|d| d.about(d.now_us)) }),
     }),
     20 => SetChannel(SetChannel {
