@@ -124,6 +124,23 @@ pub fn parse_sent(text: &str, notified: &[String]) -> Vec<Node> {
     parse(text, &mut |name| notified.iter().any(|notified| notified == name))
 }
 
+/// Like [`parse_sent`], where a former name in `renames` is a mention whose value is the current one.
+pub fn parse_renamed(text: &str, notified: &[String], renames: &[(String, String)]) -> Vec<Node> {
+    let current = |name: &str| renames.iter().find(|(former, _)| former == name).map(|it| &it.1);
+    let mut nodes =
+        parse(text, &mut |name| notified.iter().any(|it| it == name) || current(name).is_some());
+    let mut pending: Vec<_> = nodes.iter_mut().take_while(|_| !renames.is_empty()).collect();
+    while let Some(Node { kind, value, children, .. }) = pending.pop() {
+        if *kind == Kind::Mention
+            && let Some(name) = value.as_deref().filter(|it| *it != EVERYONE).and_then(current)
+        {
+            *value = Some(name.clone());
+        }
+        pending.extend(children);
+    }
+    nodes
+}
+
 /// Returns the text without its markup. Blocks, items and cells are separated by whitespace.
 pub fn plain_text(nodes: &[Node]) -> String {
     without_markup(nodes, |node| &node.text)

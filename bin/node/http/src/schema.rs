@@ -7,13 +7,13 @@ use chat::{
     channels::titles::TITLE_BYTES_MAX,
     import::{CLAIM_LINKS_PER_COMMAND_MAX, STEP_ACCOUNTS_MAX},
     limits::{
-        ALL_FILES_BYTES_MAX, CHUNK_BYTES_MAX, DISPLAY_NAME_BYTES_MAX, EMOJI_BYTES_MAX,
-        ERASE_WITHIN_US_MAX, ERASE_WITHIN_US_MIN, FILE_BYTES_MAX, FILES_PER_MESSAGE_MAX,
-        GLOB_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_LIFETIME_US_MAX,
-        INVITE_LIFETIME_US_MIN, INVITE_USES_MAX, NAME_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX,
-        PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX,
-        RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
-        TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
+        ALL_FILES_BYTES_MAX, CHUNK_BYTES_MAX, DISPLAY_NAME_BYTES_MAX, DISPLAY_NAME_CHARS_MAX,
+        EMOJI_BYTES_MAX, ERASE_WITHIN_US_MAX, ERASE_WITHIN_US_MIN, FILE_BYTES_MAX,
+        FILES_PER_MESSAGE_MAX, GLOB_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX,
+        INVITE_LIFETIME_US_MAX, INVITE_LIFETIME_US_MIN, INVITE_USES_MAX, NAME_BYTES_MAX,
+        PAGE_DEFAULT, PAGE_MAX, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PREFERENCE_BYTES_MAX,
+        PREFERENCE_KEY_BYTES_MAX, RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX,
+        TEAM_NAME_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
     },
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     user_groups::USER_GROUP_MEMBERS_MAX,
@@ -75,8 +75,11 @@ schemas! {
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]*$")),
     /// A channel topic: a single line, which may be empty. The maximum length is in UTF-8 bytes.
     Topic => text(0, TOPIC_BYTES_MAX).pattern(Some(r"^[^\u0000-\u001f\u007f-\u009f]*$")),
-    /// A display name: a single line, or empty to show the username. The maximum length is in UTF-8 bytes.
-    DisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
+    /// A display name: a single line, or empty to show the username. Below feature level 18, and for a bot, it
+    /// has at most 64 bytes in UTF-8.
+    DisplayName => text(0, DISPLAY_NAME_CHARS_MAX),
+    /// The display name of a bot or an imported account. The maximum length is in UTF-8 bytes.
+    ShortDisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
     /// The team's name: a single line, or empty to show the cluster's name. The maximum length is in UTF-8 bytes.
     TeamName => text(0, TEAM_NAME_BYTES_MAX),
     /// A channel's title: a single line in any script, or empty for none. The maximum length is in UTF-8 bytes.

@@ -59,6 +59,7 @@ mod threads;
 mod tokens;
 mod tus;
 mod undo;
+mod usernames;
 mod validation;
 mod web_client;
 

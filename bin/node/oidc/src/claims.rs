@@ -62,6 +62,8 @@ pub struct Person {
     pub preferred_username: Option<String>,
     /// The `email` claim.
     pub email: Option<String>,
+    /// The `email_verified` claim that came with it.
+    pub is_email_verified: bool,
     /// The `name` claim.
     pub name: Option<String>,
     /// The values of the groups claim, if the provider sent it.
@@ -75,12 +77,15 @@ impl Person {
     pub(crate) fn new(token: &TokenClaims, info: Option<&UserInfo>, groups_claim: &str) -> Self {
         let username = token.preferred_username().or_else(|| info?.preferred_username());
         let email = token.email().or_else(|| info?.email());
+        let is_verified =
+            token.email().map_or_else(|| info?.email_verified(), |_| token.email_verified());
         let name = token.name().or_else(|| info?.name()).and_then(|name| name.get(None));
         let groups = token.additional_claims().list(groups_claim);
         Self {
             subject: token.subject().to_string(),
             preferred_username: username.map(|username| username.to_string()),
             email: email.map(|email| email.to_string()),
+            is_email_verified: is_verified == Some(true),
             name: name.map(|name| name.to_string()),
             groups: groups.or_else(|| info?.additional_claims().list(groups_claim)),
             refresh_token: None,

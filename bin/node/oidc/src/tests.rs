@@ -177,6 +177,7 @@ fn claims_come_from_the_id_token_and_then_from_user_info() {
         subject: "7".into(),
         preferred_username: Some("ann".into()),
         email: Some("ann@example.org".into()),
+        is_email_verified: true,
         name: Some("Ann".into()),
         groups: Some(vec!["a".into(), "b".into()]),
     };

@@ -140,6 +140,10 @@ pub(crate) struct SetPassword {
 pub(crate) struct User {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     pub(crate) name: String,
+    /// The account's first username, which identifies it for data that a client stores. Absent if that is `name`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    key: Option<String>,
     #[cfg_attr(test, schema(value_type = schema::Role))]
     pub(crate) role: &'static str,
 }
@@ -150,6 +154,10 @@ pub(crate) struct User {
 pub(crate) struct Me {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     pub(crate) name: String,
+    /// The account's first username, which identifies it for data that a client stores. Absent if that is `name`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    key: Option<String>,
     #[cfg_attr(test, schema(value_type = schema::Role))]
     pub(crate) role: &'static str,
     pub(crate) unread: u64,
@@ -175,6 +183,7 @@ impl Me {
     pub(crate) fn of(account: Account, call: &RequestContext) -> Self {
         let Account {
             name,
+            key,
             role,
             unread,
             display_name,
@@ -188,6 +197,7 @@ impl Me {
         let profile = Profile::of(display_name, status, picture, paused_until_us, *about);
         Self {
             name,
+            key,
             role: role.as_str(),
             unread,
             bot: is_bot,
@@ -201,6 +211,6 @@ impl Me {
 
 impl From<Account> for User {
     fn from(account: Account) -> Self {
-        Self { name: account.name, role: account.role.as_str() }
+        Self { name: account.name, key: account.key, role: account.role.as_str() }
     }
 }

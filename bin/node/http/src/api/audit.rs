@@ -72,8 +72,8 @@ pub(crate) struct AuditEntry {
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
-    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private` or
-    /// `device_snapshots`.
+    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private`,
+    /// `device_snapshots`, `rename_user` or `move_identity` (with the suspended account in `user`).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -108,10 +108,14 @@ pub(crate) struct AuditEntry {
     /// For a channel whose retention was set to something else than a period: `forever` or `default`.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention_policy: Option<&'static str>,
-    /// The team's new name; empty if it was removed.
+    /// The new name of a user or the team; empty if the team's was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
     name: Option<String>,
+    /// The user's name before the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    former_name: Option<String>,
     /// The node that wrote the backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     node: Option<u64>,
@@ -179,6 +183,11 @@ impl AuditEntry {
                 Self { act: "guest_end", until: until_us.map(rfc3339), ..self }
             }
             AuditAction::SsoRefused { .. } => Self { act: "sso_refused", ..self },
+            AuditAction::IdentityMoved { .. } => Self { act: "move_identity", ..self },
+            AuditAction::UserRenamed { from, to, .. } => {
+                let (former_name, name) = (Some(from.as_str().into()), Some(to.as_str().into()));
+                Self { act: "rename_user", former_name, name, ..self }
+            }
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },

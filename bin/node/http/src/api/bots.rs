@@ -99,7 +99,7 @@ async fn delete_bot(
 pub(crate) struct NewBot {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     name: String,
-    #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
+    #[cfg_attr(test, schema(value_type = Option<schema::ShortDisplayName>))]
     display_name: Option<String>,
 }
 
@@ -119,7 +119,7 @@ pub(crate) struct Bot {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
+    #[cfg_attr(test, schema(value_type = Option<schema::ShortDisplayName>))]
     display_name: Option<String>,
     #[cfg_attr(test, schema(value_type = schema::Name))]
     manager: String,

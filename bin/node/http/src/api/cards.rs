@@ -82,13 +82,13 @@ impl Card {
     /// Fills the cards of an ephemeral message, which always has parsed Markdown and notifies nobody.
     pub(crate) fn all_ephemeral(cards: &[cards::Card], text: &str) -> Vec<Self> {
         let mut cards = Self::all(cards, text);
-        cards.iter_mut().for_each(|card| card.add_rich(&[]));
+        cards.iter_mut().for_each(|card| card.add_rich(&[], &[]));
         cards
     }
 
     /// Adds the parsed Markdown. `mentions` are the names that the message notified.
-    pub(crate) fn add_rich(&mut self, mentions: &[String]) {
-        let parse = |text: &str| markdown::parse_sent(text, mentions);
+    pub(crate) fn add_rich(&mut self, mentions: &[String], renames: &[(String, String)]) {
+        let parse = |text: &str| markdown::parse_renamed(text, mentions, renames);
         self.pretext_rich = self.pretext.as_deref().map(parse);
         self.text_rich = self.text.as_deref().map(parse);
         self.footer_rich = self.footer.as_deref().map(parse);

@@ -78,6 +78,7 @@ async fn own_email(
         available: own.is_available,
         email: own.address,
         unconfirmed: own.unconfirmed,
+        directory_email: own.of_directory,
         notifications: own.wants_notifications,
     }))
 }
@@ -166,6 +167,10 @@ struct OwnEmail {
     /// The address that you have yet to confirm; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     unconfirmed: Option<String>,
+    /// Your address in the directory or at the single sign-on provider; absent if there is none. It gets only
+    /// notifications, and only while you have no confirmed address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    directory_email: Option<String>,
     /// Whether you get a mail about unread mentions and direct messages.
     notifications: bool,
 }

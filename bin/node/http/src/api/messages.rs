@@ -309,6 +309,8 @@ pub(crate) struct VisibleMessage {
     /// means everyone. Absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     mentions: Vec<String>,
+    #[serde(skip)]
+    renames: Vec<(String, String)>,
     /// The mentioned user groups, whose members are in `mentions`, and `here` if `all` is `@here`; absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     groups: Vec<String>,
@@ -426,8 +428,8 @@ impl Message {
     pub(crate) fn in_format(mut self, format: Format) -> Self {
         if let (Format::Rich, Self::Visible(message)) = (format, &mut self) {
             let names = [&message.groups[..], &message.mentions].concat();
-            message.rich = Some(markdown::parse_sent(&message.text, &names));
-            message.cards.iter_mut().for_each(|card| card.add_rich(&names));
+            message.rich = Some(markdown::parse_renamed(&message.text, &names, &message.renames));
+            message.cards.iter_mut().for_each(|card| card.add_rich(&names, &message.renames));
         }
         self
     }
@@ -528,6 +530,7 @@ impl From<MessageView> for Message {
                 reactions: reactions_json(details.reactions),
                 reaction_counts: BTreeMap::new(),
                 mentions: details.mentions,
+                renames: details.renames,
                 groups: details.groups,
                 replies: details.replies,
                 repliers: details.repliers,

@@ -28,7 +28,7 @@ super::table! {
         responses((status = 200, description = "A page of users", body = Page<UserItem>)),
     }
 
-    /// Change a user's role or the end of a guest's access, or suspend or unsuspend the user.
+    /// Change a user's username, role or the end of a guest's access, or suspend or unsuspend the user.
     patch "/v1/admin/users/{name}" => change_user {
         tag = "admin", request_body = ChangeUser,
         params(("name" = schema::Name, Path)),
@@ -70,6 +70,7 @@ async fn change_user(
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(crate) struct UsersQuery {
+    /// A pattern for the username. A whole former name finds its account too.
     #[serde(rename = "match")]
     #[cfg_attr(test, param(value_type = Option<schema::Glob>))]
     glob: Option<String>,
@@ -183,6 +184,9 @@ impl From<AccountView> for UserItem {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeUser {
+    /// A new username. The former one keeps meaning this account. Needs feature level 18.
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    name: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Role>))]
     role: Option<RoleName>,
     /// The end of a guest's access: an RFC 3339 time within a year, or `never`.
@@ -210,6 +214,7 @@ impl TryFrom<ChangeUser> for service::ChangeUser {
             |until: String| (until != "never").then(|| parse_time("until", &until)).transpose();
         let guest = params.until.map(end).transpose()?.map(|until_us| GuestTerms { until_us });
         Ok(Self {
+            name: params.name,
             role: params.role.map(Into::into),
             guest,
             suspended: params.suspended,

@@ -182,8 +182,15 @@ pub(super) enum ServerFrame {
         #[cfg_attr(test, schema(required = false))]
         made_private: bool,
     },
-    /// A user registered, was suspended or unsuspended, or has a new role, display name or status.
-    Person { cursor: String, person: UserItem },
+    /// A user registered, was suspended or unsuspended, or has a new username, role, display name or status.
+    Person {
+        cursor: String,
+        person: UserItem,
+        /// The username is new, so whatever you hold under the former one is outdated. Absent otherwise.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        #[cfg_attr(test, schema(required = false))]
+        renamed: bool,
+    },
     /// All messages up to this `seq` were deleted by the retention policy.
     Expired { cursor: String, conversation: String, upto: u64 },
     /// One of your preferences changed, for example on another device. An empty value means it was removed.
@@ -344,7 +351,13 @@ impl ServerFrame {
             ClientEvent::Emoji { name, file, by } => {
                 Self::Emoji { cursor, name, file: file.map(|file| file.to_string()), by }
             }
-            ClientEvent::AccountChanged(person) => Self::Person { cursor, person: person.into() },
+            ClientEvent::AccountChanged(it) => {
+                Self::Person { cursor, person: it.into(), renamed: false }
+            }
+            ClientEvent::AccountRenamed(it) => {
+                Self::Person { cursor, person: it.into(), renamed: true }
+            }
+            ClientEvent::Resync => Self::Resync { cursor },
         }
     }
 

@@ -136,9 +136,9 @@ impl MailSchedule {
             .last_message_by(after.max(self.range.upto), self.ages.older_than(self.delay, now));
         self.range = IndexRange { after, upto };
         let due = state
-            .contacts()
-            .filter(|(account, _)| !missed(state, *account, self.range, now.wall_us).is_empty());
-        self.notifications = due.map(|(account, _)| MailKey::Notification(account)).collect();
+            .notified_accounts()
+            .filter(|account| !missed(state, *account, self.range, now.wall_us).is_empty());
+        self.notifications = due.map(MailKey::Notification).collect();
         self.notifications.make_contiguous().sort_by_key(|job| failures(&self.failed, *job));
         let wanted: BTreeSet<_> = self.queued.iter().chain(&self.notifications).collect();
         self.failed.retain(|job, _| wanted.contains(job));
@@ -234,7 +234,7 @@ pub fn missed(
     range: IndexRange,
     now_us: u64,
 ) -> Vec<MessageMeta> {
-    let Some(contact) = state.contact(account) else { return Vec::new() };
+    let Some(contact) = state.notification_contact(account) else { return Vec::new() };
     let range = IndexRange { after: range.after.max(contact.notified_upto), ..range };
     let utc_offset = || {
         state.preference(account, UTC_OFFSET.to_owned()).and_then(|it| it.parse().ok()).unwrap_or(0)

@@ -88,7 +88,9 @@ pub(super) fn events(bot: &Bot, event: ClientEvent) -> Vec<Value> {
             })
         });
         event.into_iter().collect()
-    } else if let ClientEvent::AccountChanged(account) = event {
+    } else if let ClientEvent::AccountChanged(account) | ClientEvent::AccountRenamed(account) =
+        event
+    {
         vec![json!({"type": "user_change", "user": objects::user(&account), "event_ts": now()})]
     } else {
         Vec::new()

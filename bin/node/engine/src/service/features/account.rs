@@ -21,6 +21,8 @@ use crate::{
 pub struct Account {
     /// The username.
     pub name: String,
+    /// The first username, if it has another now.
+    pub key: Option<String>,
     /// The role.
     pub role: Role,
     /// The number of unread messages.
@@ -107,6 +109,7 @@ impl RequestContext {
         };
         let (display_name, status, picture) = (None, None, None);
         let account = Account {
+            key: None,
             name,
             role,
             unread: 0,
@@ -135,7 +138,12 @@ impl RequestContext {
     ) -> Result<NewSession, ServiceError> {
         let name = normalize::name(name, '@');
         let shared = &self.service.shared;
-        let attempt = shared.login_throttle.attempt(name, from)?;
+        // All names of an account share one limit, or each would give more guesses.
+        let key = self.read_untracked(|state| {
+            let account = state.undeleted_account(&limits::name(name).ok()?)?;
+            state.first_name(account).map(str::to_owned)
+        });
+        let attempt = shared.login_throttle.attempt(key.as_deref().unwrap_or(name), from)?;
         self.barrier().await?;
         let credentials = limits::name(name).ok().and_then(|name| {
             self.read_untracked(|state| {
@@ -275,6 +283,7 @@ impl RequestContext {
             let (unread, status) = (state.unread(id), state.status(id, now_us));
             let paused_until_us = view.paused_until_us.filter(|until_us| *until_us > now_us);
             Some(Account {
+                key: state.first_name(id).filter(|it| *it != name).map(str::to_owned),
                 name,
                 paused_until_us,
                 role,

@@ -17,7 +17,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     AccountId, Action, Rejection, RequestId, State, SystemAction, TokenHash,
-    email::{Address, EmailAction, MailStep},
+    email::{Address, Contact, EmailAction, MailStep},
     limits::LEVEL_15,
 };
 use ring::hmac;
@@ -64,6 +64,8 @@ pub struct OwnEmail {
     pub address: Option<String>,
     /// The address whose confirmation link has not been used.
     pub unconfirmed: Option<String>,
+    /// The address from the directory, which gets notifications unless there is a confirmed one.
+    pub of_directory: Option<String>,
     /// Whether missed messages are announced.
     pub wants_notifications: bool,
 }
@@ -94,7 +96,7 @@ impl Service {
         })
     }
 
-    fn seal_address(&self, address: &smtp::Address) -> Result<Address, ServiceError> {
+    pub(super) fn seal_address(&self, address: &smtp::Address) -> Result<Address, ServiceError> {
         let key = self.sealing_key()?;
         let mailbox = keyed_hash(&key, "mailbox", address.mailbox().as_bytes());
         Ok(Address {
@@ -143,14 +145,17 @@ impl RequestContext {
         let (service, now_us) = (&self.service, self.service.clock_us());
         // An earlier state would bring back an address that was removed.
         let state = State::clone(&service.inner.fold.state());
-        let contact = state.contact(caller.account);
+        let open = |contact: Option<&Contact>| contact.map(|it| service.open_address(&it.address));
         let unconfirmed =
             state.unconfirmed_address(caller.account, now_us).and_then(|mail| mail.to.as_ref());
         Ok(OwnEmail {
             is_available: service.mailer().is_ok(),
-            address: contact.map(|it| service.open_address(&it.address)).transpose()?,
+            address: open(state.contact(caller.account)).transpose()?,
+            of_directory: open(state.directory_contact(caller.account)).transpose()?,
             unconfirmed: unconfirmed.map(|it| service.open_address(it)).transpose()?,
-            wants_notifications: contact.is_some_and(|it| it.wants_notifications),
+            wants_notifications: state
+                .notification_contact(caller.account)
+                .is_some_and(|it| it.wants_notifications),
         })
     }
 
@@ -264,7 +269,7 @@ impl RequestContext {
         let account = AccountId(account.ok_or(Rejection::EmailLinkUnknown)?);
         self.barrier().await?;
         let contact = self
-            .read_untracked(|state| state.contact(account).cloned())
+            .read_untracked(|state| state.notification_contact(account).cloned())
             .ok_or(Rejection::EmailLinkUnknown)?;
         // Hashes are compared, so that timing reveals nothing.
         if token_hash(&self.service.unsubscribe_token(account, &contact.address)?)

@@ -20,7 +20,7 @@ impl RequestContext {
         caller.require_session()?;
         self.barrier().await?;
         let credentials = self.read_untracked(|state| {
-            let name = state.name(caller.account)?;
+            let name = state.first_name(caller.account)?.to_owned();
             let credentials = state.password_hash(&name)?;
             Some((name, credentials.phc.to_owned(), credentials.generation))
         });

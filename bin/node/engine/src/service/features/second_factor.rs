@@ -265,9 +265,17 @@ impl RequestContext {
             }
             Some(EnteredCode::Recovery(code)) => Code::Recovery(token_hash(&code)),
             Some(EnteredCode::Rescue(code)) => {
-                let name = self.read_untracked(|state| state.name(account));
-                let name = name.ok_or(Rejection::BadCredentials)?;
-                code::check_rescue(&self.service.sealing_key()?, &name, &code, now_us)
+                // The operator may know the person by a former name.
+                let names: Vec<_> = self.read_untracked(|state| {
+                    state
+                        .former_names(account)
+                        .map(str::to_owned)
+                        .chain(state.name(account))
+                        .collect()
+                });
+                let key = self.service.sealing_key()?;
+                let mut checks = names.iter().map(|it| code::check_rescue(&key, it, &code, now_us));
+                checks.find(|it| *it != Code::Wrong).unwrap_or(Code::Wrong)
             }
         };
         Ok(CodeCheck { seed: seed.nonce, now_us, code })

@@ -12,6 +12,7 @@
 
 mod admission;
 mod directory;
+mod entry;
 mod finish;
 pub mod names;
 mod recheck;

@@ -237,6 +237,7 @@ impl Subscription {
             if matches!(
                 buffered.event,
                 Event::Channel { .. }
+                    | Event::AccountRenamed { .. }
                     | Event::ChannelDeleted { .. }
                     | Event::InviteAccepted { .. }
                     | Event::Preference { .. }
@@ -377,6 +378,7 @@ fn is_same_for_all(
         | Event::Channel { .. }
         | Event::ChannelDeleted { .. }
         | Event::AccountChanged { .. }
+        | Event::AccountRenamed { .. }
         | Event::Preference { .. }
         | Event::Saved { .. }
         | Event::Scheduled { .. }

@@ -1,4 +1,4 @@
-//! Finding users by name, and their roles and suspension.
+//! Finding users by name, and their usernames, roles and suspension.
 
 mod name_query;
 pub(crate) mod status;
@@ -9,6 +9,7 @@ use chat::{
 };
 
 use self::{name_query::NameQuery, status::AccountFilter};
+use super::account::validate_new_name;
 use crate::{
     search::query::QUERY_BYTES_MAX,
     service::{
@@ -19,8 +20,10 @@ use crate::{
 };
 
 /// Changes to an account. `None` leaves a field unchanged.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ChangeUser {
+    /// Its new username.
+    pub name: Option<String>,
     /// Its new role.
     pub role: Option<Role>,
     /// Whether it is suspended.
@@ -62,7 +65,7 @@ impl RequestContext {
         })?)
     }
 
-    /// Changes an account's role, then the end of its access as a guest, then its suspension: all or none.
+    /// Changes an account's name, then its role, then the end of its access as a guest, then its suspension: all or none.
     /// A guest then leaves the hidden channels one by one.
     ///
     /// # Errors
@@ -82,10 +85,13 @@ impl RequestContext {
             .map(|it| TeamAction::SetGuestEnd { user: user.clone(), until_us: it.until_us });
         // The request ids of the role and the suspension are those that earlier releases derived.
         let suspension = change.suspended.map(|it| (u8::from(role.is_some()), suspend(it)));
-        let actions = [role.map(|it| (0, it)), end.map(|it| (2, it)), suspension];
+        let name =
+            change.name.map(|it| validate_new_name(normalize::name(&it, '@'))).transpose()?;
+        let rename = name.map(|name| (3, TeamAction::RenameUser { user: user.clone(), name }));
+        let actions = [rename, role.map(|it| (0, it)), end.map(|it| (2, it)), suspension];
         if actions.iter().all(Option::is_none) && !change.leaves_hidden_channels {
             return Err(ServiceError::malformed(
-                "specify a role, an end, or whether the account is suspended",
+                "specify a name, a role, an end, or whether the account is suspended",
             ));
         }
         let step = |(number, action)| (legacy_request_id(request, number), Part::Team(action));

@@ -135,7 +135,8 @@ impl Service {
     ) -> Result<Attempt, ServiceError> {
         let state = State::clone(&self.inner.fold.state());
         let messages = mail::missed(&state, account, range, now_us);
-        let (Some(contact), Some(newest)) = (state.contact(account), messages.first()) else {
+        let (Some(contact), Some(newest)) = (state.notification_contact(account), messages.first())
+        else {
             return Ok(UNWANTED);
         };
         let (writer, address) =

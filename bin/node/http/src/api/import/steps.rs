@@ -23,7 +23,7 @@ pub(super) enum ImportStep {
         #[cfg_attr(test, schema(value_type = schema::Name))]
         name: String,
         #[serde(default)]
-        #[cfg_attr(test, schema(value_type = schema::DisplayName))]
+        #[cfg_attr(test, schema(value_type = schema::ShortDisplayName))]
         display_name: String,
         /// Select the existing account of this name instead, and leave it unchanged.
         #[serde(default)]

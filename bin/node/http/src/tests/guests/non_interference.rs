@@ -28,7 +28,8 @@ use crate::{
     },
 };
 
-const USERS: [&str; 5] = ["bob", "hal", "eve", "secret", "secret-group"];
+/// `secret-0` is the former name of a hidden account.
+const USERS: [&str; 6] = ["bob", "hal", "eve", "secret", "secret-group", "secret-0"];
 const CHANNELS: [&str; 5] = ["project", "former", "secret", "secret-private", "secret-renamed"];
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01";
 /// The log index at which both teams are after each phase.
@@ -220,6 +221,7 @@ impl Team {
             PreviewStep::Fetched(vec![preview]),
         )))
         .await;
+        self.write(ann, "PATCH /v1/admin/users/secret-0", json!({"name": "secret-now"})).await;
         self.write(ann, "PATCH /v1/channels/former", json!({"name": "secret-renamed"})).await;
         self.write(ann, "POST /v1/channels/secret-renamed/private", Value::Null).await;
         self.write(ann, "POST /v1/channels", json!({"name": "secret-deleted"})).await;

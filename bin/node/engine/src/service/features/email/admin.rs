@@ -72,7 +72,7 @@ impl Service {
         state.mail_failures(self.clock_us()).filter_map(|(key, reason)| {
             let (to, kind, refused) = match key {
                 MailKey::Notification(account) => {
-                    (&state.contact(account)?.address, "notification", false)
+                    (&state.notification_contact(account)?.address, "notification", false)
                 }
                 MailKey::Queued(id) => {
                     let mail = state.mail(id)?;

@@ -49,14 +49,18 @@ impl DirectoryClient {
     }
 
     /// Checks that the entry with this id still matches the filter.
-    pub(super) async fn recheck(&self, id: &[u8]) -> Verdict {
+    pub(super) async fn recheck(&self, service: &Service, id: &[u8]) -> Verdict {
         let Ok(id) = hex::decode(id) else {
             return Verdict::Failed("the account is linked to another provider".to_owned());
         };
         // A recheck waits for its turn, so that a flood of sign-ins cannot postpone it.
         let _permit = self.requests.acquire().await;
         match self.directory.find_id(&id).await {
-            Ok(Lookup::One(_) | Lookup::Incomplete) => Verdict::Accepted,
+            Ok(Lookup::One(entry)) => {
+                service.update_directory_entry(names::identity(LDAP, &id), &person(&entry));
+                Verdict::Accepted
+            }
+            Ok(Lookup::Incomplete) => Verdict::Accepted,
             Ok(Lookup::Missing) => Verdict::NoEntry,
             Ok(Lookup::Ambiguous) => {
                 Verdict::Failed("several entries have the same ldap.id_attribute".to_owned())
@@ -200,14 +204,7 @@ impl RequestContext {
             return Err(ServiceError { hint, ..Rejection::BadCredentials.into() });
         };
         drop(attempt);
-        let person = Person {
-            preferred_username: Some(entry.login),
-            name: entry.display_name,
-            groups: Some(vec![LDAP.to_owned()]),
-            refresh_token: Some(RefreshToken(hex::encode(&entry.id))),
-            ..Person::default()
-        };
-        let identity = names::identity(LDAP, &entry.id);
+        let (identity, person) = (names::identity(LDAP, &entry.id), person(&entry));
         self.apply_goal(request, goal, (identity, &person), generate_token()?.0).await
     }
 
@@ -273,6 +270,19 @@ impl RequestContext {
             };
             (is_open, text.to_owned())
         })
+    }
+}
+
+fn person(entry: &Entry) -> Person {
+    Person {
+        preferred_username: Some(entry.login.clone()),
+        email: entry.mail.clone(),
+        // A directory has no such attribute. Its addresses get only notifications.
+        is_email_verified: true,
+        name: entry.display_name.clone(),
+        groups: Some(vec![LDAP.to_owned()]),
+        refresh_token: Some(RefreshToken(hex::encode(&entry.id))),
+        ..Person::default()
     }
 }
 

@@ -116,7 +116,9 @@ impl RequestContext {
             let check = self.check_code(account, Some(code))?;
             let result =
                 self.submit_login(ticket.request, (login, refresh_token), check, token).await;
-            result.map_err(|error| self.with_lockout_time(account, error))
+            result.map_err(|error| {
+                self.with_holder(&identity, self.with_lockout_time(account, error))
+            })
         })
         .await
     }
@@ -164,6 +166,41 @@ impl RequestContext {
     }
 
     pub(super) async fn apply_goal(
+        &self,
+        request: RequestId,
+        goal: Goal,
+        (identity, person): (TokenHash, &Person),
+        token: String,
+    ) -> Result<Finished, ServiceError> {
+        let result = self.submit_goal(request, goal, (identity, person), token).await;
+        let finished = result.map_err(|error| self.with_holder(&identity, error))?;
+        self.service.update_directory_entry(identity, person);
+        Ok(finished)
+    }
+
+    /// Names the account that has an identity. The caller has just proved that the identity is theirs.
+    fn with_holder(&self, identity: &TokenHash, error: ServiceError) -> ServiceError {
+        let holder =
+            self.read_untracked(|state| state.account(state.sso_account(identity, None, 0)?));
+        let Some(holder) = holder.filter(|_| error.code == Rejection::IdentityTaken.code()) else {
+            return error;
+        };
+        let (name, is_admin) = (holder.name, holder.role >= Role::Admin);
+        let steps = match (is_admin, holder.suspended) {
+            (true, _) => format!("an owner to make @{name} a member, to suspend it and then"),
+            (false, false) => format!("an admin to suspend @{name} and then"),
+            (false, true) => "an admin".to_owned(),
+        };
+        ServiceError {
+            message: format!("this identity is linked to the account `@{name}`"),
+            hint: format!(
+                "sign in to that account, or ask {steps} to issue a new reset or claim link"
+            ),
+            ..error
+        }
+    }
+
+    async fn submit_goal(
         &self,
         request: RequestId,
         goal: Goal,

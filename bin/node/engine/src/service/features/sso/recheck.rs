@@ -55,7 +55,7 @@ impl Service {
         let token =
             self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
         if let Some(directory) = self.directory() {
-            return Ok((directory.recheck(&token).boxed().await, None));
+            return Ok((directory.recheck(self, &token).boxed().await, None));
         }
         let provider = sso.provider().map_err(|error| error.message)?;
         let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());

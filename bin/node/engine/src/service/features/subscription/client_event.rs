@@ -72,6 +72,10 @@ pub enum ClientEvent {
     },
     /// An account was created or changed.
     AccountChanged(AccountView),
+    /// An account got another username.
+    AccountRenamed(AccountView),
+    /// The reader, or one of their conversations, has another name. Clients of every release reload on this.
+    Resync,
     /// Messages were deleted by retention.
     Expired {
         /// `#channel` or `@user`.
@@ -194,6 +198,9 @@ pub(super) fn client_event(
         Event::AccountChanged { account, .. } => {
             state.account_for(reader, account).map(ClientEvent::AccountChanged)
         }
+        Event::AccountRenamed { account, .. } => {
+            state.account_for(reader, account).map(ClientEvent::AccountRenamed)
+        }
         Event::Expired { conversation, upto, .. } => {
             Some(ClientEvent::Expired { conversation: state.label(reader, conversation)?, upto })
         }
@@ -259,8 +266,8 @@ fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
     Some(format!("#{channel}"))
 }
 
-/// The membership events that a channel's deletion or return, or an accepted invite, implies, and the preferences of a
-/// batch.
+/// The membership events that a channel's deletion or return, or an accepted invite, implies, the preferences of a
+/// batch, and the resync after a rename.
 pub(super) fn implied_events(
     state: &State,
     reader: AccountId,
@@ -268,6 +275,11 @@ pub(super) fn implied_events(
 ) -> Vec<ClientEvent> {
     if let Event::Channel { conversation, .. } = buffered.event {
         return member_returned_event(state, reader, conversation, buffered).into_iter().collect();
+    }
+    if let Event::AccountRenamed { account, .. } = buffered.event {
+        return Vec::from_iter(
+            state.is_named_after(reader, account).then_some(ClientEvent::Resync),
+        );
     }
     if let Event::Preference { account, .. } = buffered.event {
         let command = buffered.command();
