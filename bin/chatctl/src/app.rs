@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::{
     Client, ClientError, ENDPOINTS_MAX, Endpoint, LoginResponse, Message, Options, PAGE_ITEMS_MAX,
-    Page,
+    Page, Target,
     args::Global,
     config::Config,
     discovery::Discovered,
@@ -89,12 +89,16 @@ impl App {
         if self.uses_api_token { Ok(&self.client) } else { self.user().map(|_user| &self.client) }
     }
 
-    /// The name of the account that requests act as. For an API token, a node is asked.
+    /// The name of the account that requests act as. The stored one may be from before a rename.
     pub(crate) async fn username(&self) -> Result<String, ClientError> {
-        if self.uses_api_token {
-            return Ok(self.client.me().await?.name);
-        }
-        self.user().map(str::to_owned)
+        Ok(self.client()?.me().await?.name)
+    }
+
+    /// The name that nodes give a conversation now. It differs for the former name of a person.
+    pub(crate) async fn current_label(&self, target: &Target) -> Result<String, ClientError> {
+        let Target::User(name) = target else { return Ok(target.to_string()) };
+        let found = self.client()?.people(Some(name), None, 1).await?.items.pop();
+        Ok(found.map_or_else(|| target.to_string(), |it| format!("@{}", it.user.name)))
     }
 
     /// The name of the user who is logged in. Fails with an API token.

@@ -26,6 +26,9 @@ pub struct AccountEmail {
     /// An address whose confirmation link is unused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<String>,
+    /// The address in the directory, which gets notifications unless there is a confirmed one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directory_email: Option<String>,
     /// Whether unread mentions and direct messages are announced by mail.
     pub notifications: bool,
 }

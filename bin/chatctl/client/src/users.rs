@@ -112,7 +112,7 @@ impl Client {
         self.get(vec!["users"], query).await
     }
 
-    /// Changes an account: `{"role": …}`, `{"suspended": …}`, or a guest's end, `{"until": …}`.
+    /// Changes an account: `{"name": …}`, `{"role": …}`, `{"suspended": …}`, or a guest's end, `{"until": …}`.
     ///
     /// # Errors
     /// See [`ClientError`].

@@ -33,6 +33,9 @@ pub(crate) enum AdminCommand {
     /// Change a user's role (owners only), or the end of a guest's access
     #[command(after_help = users::ROLE_HELP)]
     Role(users::RoleArgs),
+    /// Change a username
+    #[command(after_help = users::RENAME_HELP)]
+    Rename(users::RenameArgs),
     /// Suspend or unsuspend a user
     #[command(
         after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
@@ -77,6 +80,7 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
         AdminCommand::Invite(args) => invites::invite(app, &args).await,
         AdminCommand::Invites => invites::list(app).await,
         AdminCommand::Role(args) => users::role(app, args).await,
+        AdminCommand::Rename(args) => users::rename(app, args).await,
         AdminCommand::Suspend(args) => users::suspend(app, args).await,
         AdminCommand::ResetPassword(args) => password_reset::run(app, args).await,
         AdminCommand::ClaimLinks(args) => claim_links::run(app, args).await,

@@ -1,6 +1,6 @@
 //! `follow`: prints messages live, across failovers, without gaps or duplicates.
 
-use std::{future::Future, pin::Pin};
+use std::{collections::BTreeSet, future::Future, pin::Pin};
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -27,9 +27,9 @@ pub(crate) struct FollowArgs {
 pub(super) async fn follow(app: &App, args: FollowArgs) -> Result<(), ClientError> {
     let FollowArgs { to, since } = args;
     let only = to.as_slice();
-    // Looking up an API token's account would need a quorum, which following does not.
-    let (client, me) = (app.client()?, app.user().ok());
-    let wanted: Vec<String> = only.iter().map(ToString::to_string).collect();
+    let client = app.client()?;
+    let mut wanted: Vec<String> = only.iter().map(ToString::to_string).collect();
+    let mut other_dms = BTreeSet::new();
     let mut events = client.follow(since);
     let (mut has_connected, mut checked) = (false, false);
     // The access check runs concurrently, because events arrive even without a quorum.
@@ -50,9 +50,7 @@ pub(super) async fn follow(app: &App, args: FollowArgs) -> Result<(), ClientErro
         };
         // The user may leave or be removed from a channel at any time. The first check runs after subscribing, so
         // that no change is missed.
-        let is_mine =
-            event.kind == EventKind::Member && (me.is_none() || event.user.as_deref() == me);
-        if is_mine || event.kind == EventKind::Resync || !has_connected {
+        if matches!(event.kind, EventKind::Member | EventKind::Resync) || !has_connected {
             access_check = Some(Box::pin(access_errors(client, only)));
         }
         if event.kind == EventKind::Ready {
@@ -63,6 +61,18 @@ pub(super) async fn follow(app: &App, args: FollowArgs) -> Result<(), ClientErro
                 app.output.note(&format!("following on {node}; press Ctrl-C to stop"));
             }
             has_connected = true;
+        }
+        // A DM under an unknown name may be a wanted one, after a rename. Names never move to another person.
+        if let Some(label) = event.message.as_ref().map(|it| &it.conversation)
+            && label.starts_with('@')
+            && !wanted.contains(label)
+            && !other_dms.contains(label)
+        {
+            for target in only {
+                let current = app.current_label(target).await?;
+                wanted.extend(Some(current).filter(|it| !wanted.contains(it)));
+            }
+            other_dms.insert(label.clone());
         }
         show(app, &event, &wanted)?;
     }

@@ -142,7 +142,10 @@ async fn unread(
     printer: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
     let (client, me) = (app.client()?, app.username().await?);
-    let wanted = only.map(ToString::to_string);
+    let wanted = match only {
+        Some(target) => Some(app.current_label(target).await?),
+        None => None,
+    };
     let mut heads = BTreeMap::new();
     for conversation in all_conversations(client).await? {
         let is_wanted = wanted.as_ref().is_none_or(|wanted| *wanted == conversation.conversation);

@@ -74,6 +74,9 @@ fn text(current: &AccountEmail) -> String {
             .as_ref()
             .map(|it| format!("{}, notifications {notifications}", visible_line(it))),
     );
+    lines.extend(current.directory_email.as_ref().filter(|_| lines.is_empty()).map(|it| {
+        format!("{} from your directory entry, notifications {notifications}", visible_line(it))
+    }));
     lines.extend(current.unconfirmed.as_ref().map(|it| {
         format!("{} is not confirmed yet: open the mailed link, or run `chatctl account email --confirm`", visible_line(it))
     }));

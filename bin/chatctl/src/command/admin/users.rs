@@ -1,4 +1,4 @@
-//! Roles and suspension: `admin role` and `admin suspend`.
+//! Usernames, roles and suspension: `admin rename`, `admin role` and `admin suspend`.
 
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
@@ -19,6 +19,12 @@ Example:
   chatctl admin role bob guest --leave-hidden-channels
 
 Admins can also use --until, for a user who is a guest already.";
+
+pub(super) const RENAME_HELP: &str = "\
+Example:
+  chatctl admin rename user-2 ivanov
+
+The old name keeps working for this account, and nobody else can ever get it.";
 
 /// A user's role.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -134,6 +140,20 @@ async fn set_guest_end(
             .note(&format!("{user} is still suspended: run `chatctl admin suspend {user} --undo`"));
     }
     Ok(())
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RenameArgs {
+    /// The current username
+    old: Name,
+    /// The new username
+    new: Name,
+}
+
+pub(super) async fn rename(app: &App, args: RenameArgs) -> Result<(), ClientError> {
+    let RenameArgs { old: Name(old), new: Name(new) } = args;
+    let changed = app.client()?.change_user(&old, json!({"name": new})).await?;
+    app.output.done(&changed, &format!("{old} is now {new}"))
 }
 
 #[derive(Args, Debug)]
