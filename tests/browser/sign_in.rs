@@ -7,6 +7,7 @@ use tests::{
     browser::run_scenario,
     cluster::{Cluster, free_ports},
     directory::{Directory, PERSON_PASSWORD},
+    mailpit::Mailpit,
     prerequisites::{program, require},
 };
 
@@ -57,6 +58,26 @@ async fn ldap_works_from_sign_in_to_offboarding() {
     cluster.spawn_all().await;
     let settings = json!({"password": PERSON_PASSWORD, "ldapmodify": samba.admin_arguments()});
     run_scenario(&mut cluster, "ldap", settings).await;
+}
+
+/// Covers a sign-in before the claim link, renames with drafts and unsent files, and the directory's name and address.
+#[tokio::test(flavor = "multi_thread")]
+async fn people_keep_their_account_and_their_name() {
+    let samba = Directory::samba(env!("CARGO_TARGET_TMPDIR"));
+    let mailpit = Mailpit::start_with("starttls", &[]).await;
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    samba.configure(
+        &cluster,
+        &[&samba.ldaps],
+        &format!("recheck = '2s'\n{}", mailpit.config("1s")),
+    );
+    cluster.spawn_all().await;
+    let settings = json!({
+        "password": PERSON_PASSWORD,
+        "ldapmodify": samba.admin_arguments(),
+        "mailpit": mailpit.api_url(""),
+    });
+    run_scenario(&mut cluster, "people", settings).await;
 }
 
 /// Runs a scenario on nodes that are configured for the provider that it starts. `lines` are added to `[sso]`.

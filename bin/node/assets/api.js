@@ -5,6 +5,7 @@
 // page's cookie where the page came from, by itself anywhere else. The page stays whose it is: a
 // cookie that is someone else's by now ends it, and no answer reaches whoever came after.
 
+import { keyOf } from './account_key.js';
 import { cookieUrl } from './cookie_nodes.js';
 import { withRichFormat } from './rich.js';
 import { roundTrip } from './round_trip.js';
@@ -288,7 +289,7 @@ export class Api {
   take({ json: { user, token, expires, must_enroll }, index }, session) {
     if (session !== this.session) return left();
     // Cookies know no ports, and tabs share them: this one may be of another page's account.
-    if (this.user !== null && user?.name !== this.user) {
+    if (this.user !== null && keyOf(user) !== this.user) {
       return new ApiError(401, 'session_taken');
     }
     this.token = token;

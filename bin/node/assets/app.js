@@ -1,6 +1,7 @@
 // The page at work: it joins what is known (`store`), the nodes (`api`, `socket`) and whoever looks
 // (`view`). Views call it and are told when something is different; they hold no state of the chat.
 
+import { keyOf } from './account_key.js';
 import { Activity } from './activity.js';
 import { Api, ApiError, pause } from './api.js';
 import { Attention } from './attention.js';
@@ -244,19 +245,19 @@ export class App {
 
   async enter() {
     const me = this.api.who ?? (await this.api.get('/v1/me'));
-    this.api.user = me.name;
+    this.api.user = keyOf(me);
     if (me.role === 'guest' && this.snapshots.shown) this.close('loading', '');
     const fill = await this.snapshots.preload();
     const { outbox } = this.store;
     this.signingOut.cancel();
     this.store = new Store();
-    this.store.me = { name: me.name, role: me.role };
+    this.store.me = { name: me.name, role: me.role, ...(me.key && { key: me.key }) };
     // All that is asked from now on is at least as new: what happens after it, the connection tells.
     this.store.cursor = me.index ?? null;
     this.startSession();
     // A page that began with a snapshot has opened its drafts and its outbox already.
     if (fill && this.snapshots.shown) this.store.outbox = outbox;
-    else this.entry.entering(me.name);
+    else this.entry.entering(keyOf(me));
     this.refuseTicket();
     this.drop();
     fill?.();
@@ -384,6 +385,8 @@ export class App {
     if (frame.type === 'cluster') return this.pulse.told(frame);
     // Imported users, conversations and messages have no frames, which is the same as having missed them.
     if (frame.type === 'import_ended') return this.frame({ ...frame, type: 'resync' });
+    // Messages, members and reactions name people, and no frame says which name has ended.
+    if (frame.type === 'person' && frame.renamed) this.frame({ type: 'resync', cursor: frame.cursor });
     if (frame.type === 'failed' && this.outbox.resolveConflict(frame)) return;
     this.guests.receive(frame);
     if (this.screen === 'loading') return; // A change of role has restarted the page.

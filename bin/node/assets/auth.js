@@ -1,6 +1,7 @@
 // Signing in: with a password, a reset link or the single sign-on provider, followed by the second factor and, if the
 // team requires one, its enrollment.
 
+import { keyOf } from './account_key.js';
 import { ApiError, isPassing, pause } from './api.js';
 import { checkNewPassword } from './common_passwords.js';
 import { hasSignInLevel } from './levels.js';
@@ -199,7 +200,7 @@ export class Auth {
     const { app } = this;
     if (!app.api.who?.must_enroll) return true;
     if (app.snapshots.shown) app.close('loading', '');
-    app.api.user = app.api.who.name;
+    app.api.user = keyOf(app.api.who);
     app.screen = 'enroll';
     app.notice = '';
     this.challenge = null;

@@ -2,7 +2,7 @@
 
 import { dropMessages } from './conversation.js';
 import { dropIfReplaced } from './deletion.js';
-import { path, threadPath } from './route.js';
+import { path } from './route.js';
 import { t } from './words.js';
 
 /** @typedef {import('./app.js').App} App */
@@ -38,12 +38,12 @@ export function onJoined(app, channel) {
 }
 
 /**
- * Moves everything that is cached under a channel's name. Frame listeners get a `renamed` event of our own.
+ * Moves everything that is cached under a conversation's name. Frame listeners get a `renamed` event of our own.
  * @param {App} app
  * @param {string} old
  * @param {string} label
  */
-function rename(app, old, label) {
+export function rename(app, old, label) {
   app.store.rename(old, label);
   for (const cache of [app.channels, app.closed]) {
     if (cache.has(old)) cache.set(label, cache.get(old));
@@ -54,7 +54,7 @@ function rename(app, old, label) {
   app.drafts.rename(old, label);
   app.files.rename(old, label);
   app.dispatch({ type: 'renamed', conversation: old, label });
-  if (app.route.label === old) app.entry.replace(app.route.thread ? threadPath(label, app.route.thread) : path(label));
+  if (app.route.label === old) app.entry.replace(location.hash.replace(/^#\/[cd]\/[^/]+/, path(label)));
 }
 
 /**

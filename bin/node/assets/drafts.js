@@ -85,12 +85,14 @@ export class Drafts extends Map {
     for (const key of [...this.keys()]) if (labelOf(key) === label) this.delete(key);
   }
 
-  /** Moves a channel's drafts to its new name. @param {string} old @param {string} label */
+  /** Moves a conversation's drafts to its new name. A text that is there already stays too. @param {string} old @param {string} label */
   rename(old, label) {
     for (const [key, text] of [...this]) {
       if (labelOf(key) !== old) continue;
       this.delete(key);
-      this.set(label + key.slice(old.length), text);
+      const moved = label + key.slice(old.length);
+      const other = key.includes('|') || this.get(moved) === text ? undefined : this.get(moved);
+      this.set(moved, other === undefined ? text : `${other}\n${text}`);
     }
   }
 

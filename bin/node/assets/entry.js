@@ -1,5 +1,6 @@
 // What happens right after signing in: links are redeemed, interrupted work resumes, and a conversation opens.
 
+import { keyOf } from './account_key.js';
 import { adoptDrafts } from './draft_handover.js';
 import { hasFollowLevel } from './levels.js';
 import { path } from './route.js';
@@ -26,7 +27,7 @@ export class Entry {
   left(isDeliberate) {
     const { store, drafts, route } = this.app;
     if (!isDeliberate) {
-      if (store.me) this.interrupted = { name: store.me.name, outbox: store.afresh().outbox };
+      if (store.me) this.interrupted = { name: keyOf(store.me), outbox: store.afresh().outbox };
       drafts.close();
       return;
     }
@@ -41,7 +42,7 @@ export class Entry {
 
   /**
    * Called before the main screen is shown.
-   * @param {string} name
+   * @param {string} name the account's key
    */
   entering(name) {
     const { app, interrupted } = this;
@@ -76,7 +77,7 @@ export class Entry {
   /** Remembers the open conversation for the next visit. */
   navigated() {
     const { store, route } = this.app;
-    if (store.me && route.label) remember({ name: store.me.name, label: route.label });
+    if (store.me && route.label) remember({ name: keyOf(store.me), label: route.label });
     else if (store.me && location.hash === '#/') remember(null);
   }
 

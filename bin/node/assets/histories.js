@@ -4,6 +4,7 @@ import { pause } from './api.js';
 import { indexOfSeq } from './conversation.js';
 import { dropIfReplaced } from './deletion.js';
 import { followedByEvents } from './known_index.js';
+import { followPerson } from './usernames.js';
 import { reason, t } from './words.js';
 
 const PAGE = 50;
@@ -139,6 +140,8 @@ export class Histories {
     const name = label.slice(1);
     const page = await this.app.api.get(`/v1/users?match=${encodeURIComponent(name)}&limit=1`).catch(() => ({ items: [] }));
     for (const person of page.items) this.app.people.learn(person);
+    const [current] = page.items.map((person) => `@${person.name}`);
+    if (current && current !== label && this.app.route.label === label && /^@[\w.-]+$/.test(label)) followPerson(this.app, label, current);
     if (page.items.some((one) => one.name === name && one.deleted)) this.app.gone.set(label, t('talk.gone'));
     this.app.tell();
   }

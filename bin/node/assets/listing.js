@@ -3,6 +3,7 @@
 import { ApiError, isPassing } from './api.js';
 import { dropIfReplaced } from './deletion.js';
 import { followedByEvents } from './known_index.js';
+import { followListedPeople } from './usernames.js';
 
 /** Between two questions for the list: no fault of the page may keep a node busy. */
 const REFRESH_MS = 500;
@@ -40,6 +41,7 @@ export class Listing {
   /** Takes the whole list. @param {any[]} items @param {number} [asked] the store's tick when it was requested */
   take(items, asked) {
     const { app } = this;
+    followListedPeople(app, items);
     app.store.setConversations(items, asked);
     this.is_loaded = true;
     // A composer may still show the draft under a name that now belongs to another channel.

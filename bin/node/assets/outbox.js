@@ -5,6 +5,7 @@
 // - A request that has changed is stored before it is sent, so a retry from any tab is the same request.
 // - A message gets a new request id only when the user asks for it.
 
+import { keyOf } from './account_key.js';
 import { isPassing, pause } from './api.js';
 import { clearAccount, transact } from './outbox/database.js';
 import { JOURNAL_PREFIX, readJournal, removeFromJournal, writeJournal } from './outbox/journal.js';
@@ -62,7 +63,7 @@ export class Outbox {
   }
 
   get isOpen() {
-    return this.app.store.me?.name === this.owner;
+    return keyOf(this.app.store.me) === this.owner;
   }
 
   /** Whether closing the page would lose something. */

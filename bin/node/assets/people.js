@@ -23,6 +23,12 @@ export class People {
     for (const account of accounts) this.learn(account);
   }
 
+  /** Forgets the listed names that a complete list no longer has. @param {string[]} before those known at its request */
+  dropFormerNames(before, accounts) {
+    const current = new Set(accounts.map(({ name }) => name));
+    for (const name of before) if (this.isListed(name) && !current.has(name)) this.known.delete(name);
+  }
+
   /** Messages tell how their authors are called now. */
   hear(messages) {
     for (const { author, author_name, sender_name, deleted, bot, guest } of messages) {

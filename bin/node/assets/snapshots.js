@@ -5,6 +5,7 @@
 // - It expires no later than a message that was deleted just after it must be erased.
 // - No message or count of it outlives the start: the session begins with a new store.
 
+import { keyOf } from './account_key.js';
 import { isPassing } from './api.js';
 import { hasLevel18 } from './levels.js';
 import { loadPages } from './pagination.js';
@@ -43,14 +44,14 @@ export class Snapshots {
    * Whether this device keeps a snapshot for an account. It is shown before the session is checked, so by default only
    * the installed app does.
    */
-  isOn(name = this.app.store.me?.name) {
+  isOn(name = keyOf(this.app.store.me)) {
     const choice = storedChoice();
     return choice !== null && choice.name === name ? choice.isOn : isInstalled();
   }
 
   /** @param {boolean} isOn */
   async choose(isOn) {
-    localStorage.setItem(CHOICE, JSON.stringify({ name: this.app.store.me?.name, isOn }));
+    localStorage.setItem(CHOICE, JSON.stringify({ name: keyOf(this.app.store.me), isOn }));
     if (isOn) await this.refresh();
     else this.drop();
   }
@@ -65,12 +66,12 @@ export class Snapshots {
     // A link or a return from the provider may be meant for another account.
     if (!(storedChoice()?.isOn || isInstalled()) || app.ticket !== null || app.auth.callback) return;
     const snapshot = await reading;
-    if (snapshot === null || !this.isOn(snapshot.me.name)) return;
+    if (snapshot === null || !this.isOn(keyOf(snapshot.me))) return;
     this.shown = snapshot;
-    app.api.awaitSession(snapshot.me.name);
+    app.api.awaitSession(keyOf(snapshot.me));
     fillStore(app, snapshot);
     lendNames(app, snapshot);
-    app.entry.entering(snapshot.me.name);
+    app.entry.entering(keyOf(snapshot.me));
     app.screen = 'main';
     app.follow();
   }

@@ -66,7 +66,7 @@ export class Store {
   constructor() {
     /** @type {((one: any) => boolean) | null} */
     this.isMuted = null;
-    /** @type {{name: string, role: string} | null} */
+    /** @type {{name: string, role: string, key?: string} | null} */
     this.me = null;
     /** @type {Map<string, Conversation>} */
     this.conversations = new Map();

@@ -5,6 +5,7 @@ import { dropIfReplaced } from './deletion.js';
 import { onChannel } from './directory.js';
 import { hasImportLevel } from './levels.js';
 import { loadPages } from './pagination.js';
+import { followOwnName } from './usernames.js';
 
 /** Nodes of this feature level know all of it; with an older one among them none of it is offered. */
 const LEVEL = 4;
@@ -100,6 +101,7 @@ export class Team {
       this.given_name = me.team ?? this.given_name;
       this.call_url = me.call_url ?? '';
       guests.learnRole(me);
+      followOwnName(this.app, me);
       this.app.tell();
     }, () => {});
   }
@@ -114,12 +116,14 @@ export class Team {
   async once(kind, learn) {
     if (this.asked.has(kind)) return;
     this.asked.add(kind);
+    const before = [...this.app.people.known.keys()];
     try {
       const { items, isComplete } = await loadPages(this.app, `/v1/${kind}`, PAGES_MAX);
       // The user may have signed out meanwhile.
       if (this.app.team !== this) return;
       for (const item of items) learn(item);
       if (kind === 'users') this.app.people.is_complete = isComplete;
+      if (kind === 'users' && isComplete) this.app.people.dropFormerNames(before, items);
       this.app.settle();
       this.app.tell();
     } catch {

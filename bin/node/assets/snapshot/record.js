@@ -23,7 +23,7 @@ export const KEPT_MESSAGES_MAX = 50;
  * @property {string} clusterId
  * @property {string} cluster its name
  * @property {string} team
- * @property {{name: string, role: string}} me
+ * @property {{name: string, role: string, key?: string}} me
  * @property {number} contactMs the last contact with the cluster, on the device's clock
  * @property {number} expiresMs
  * @property {(Partial<Conversation> & {label: string})[]} conversations

@@ -52,6 +52,7 @@ export class AuditLog {
       role: item.role ? t(`role.${item.role}`) : '',
       registration: item.registration ? t(`rules.${item.registration}`) : '',
       name: visible(item.name ?? ''),
+      former: item.former_name ?? '',
       node: item.node ?? '',
       n: item.count,
       manager: visible(people.called(item.manager ?? '')),

@@ -76,15 +76,16 @@ export class EmailSettings {
       this.app.email.load();
     }
     for (const element of [this.address, this.notifications]) show(element, isAvailable && status !== null);
-    const { email, unconfirmed, notifications } = status ?? {};
-    say(this.current, email ? visible(email) : t('email.none'));
+    const { email, unconfirmed, directory_email, notifications } = status ?? {};
+    const recipient = email ?? directory_email;
+    say(this.current, email ? visible(email) : recipient ? t('email.directory', { email: visible(recipient) }) : t('email.none'));
     say(this.set, t(email || unconfirmed ? 'email.change' : 'email.add'));
     show(this.remove, Boolean(email || unconfirmed));
     say(this.pending, unconfirmed ? t('email.pending', { email: visible(unconfirmed) }) : '');
     show(this.pending, Boolean(unconfirmed));
-    say(this.note, t(email ? 'email.notifications.text' : 'email.notifications.none'));
-    this.box.disabled = !email;
-    if (!this.isSaving) this.box.checked = Boolean(email && notifications);
+    say(this.note, t(recipient ? 'email.notifications.text' : 'email.notifications.none'));
+    this.box.disabled = !recipient;
+    if (!this.isSaving) this.box.checked = Boolean(recipient && notifications);
   }
 
   async saveSwitch() {

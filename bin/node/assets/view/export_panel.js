@@ -40,7 +40,7 @@ export class ExportPanel {
     try {
       // The request needs a bearer token, so it cannot be a link. It is not retried: that would start it over.
       const zip = await api.call('GET', '/v1/me/export', undefined, { is_file: true, try_ms: EXPORT_TIMEOUT_MS, patience_ms: 0, signal: running.signal });
-      download(zip, `holdfast-${api.user}-${new Date().toISOString().slice(0, 10)}.zip`);
+      download(zip, `holdfast-${api.who?.name}-${new Date().toISOString().slice(0, 10)}.zip`);
       this.report(t('export.done', { size: size(zip.size) }));
     } catch (error) {
       if (!running.signal.aborted) this.fail(/** @type {import('../api.js').ApiError} */ (error));

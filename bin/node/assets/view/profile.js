@@ -7,7 +7,7 @@ import { t } from '../words.js';
 import { tellError } from './dialogs.js';
 import { ProfileDetails } from './profile_details.js';
 
-const NAME_MAX = 64;
+const NAME_MAX = 100;
 const STATUS_MAX = 128;
 
 export class Profile {

@@ -143,7 +143,9 @@ function render(node, context) {
 function mention(text, name, { app, me, groups }) {
   if (groups?.includes(name)) return h('span', { class: 'name', 'data-testid': 'group-mention' }, text);
   const called = name === 'all' ? name : app.people.called(name);
-  const label = called === name ? [text] : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
+  // The text may have a former name.
+  const isAsTyped = name === 'all' || text.normalize('NFKC').toLowerCase() === `@${name}`;
+  const label = isAsTyped && called === name ? [text] : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
   if (name !== me && name !== 'all') return h('span', { class: 'name', 'data-profile': name }, ...label);
   return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': name !== 'all' && name }, ...label);
 }

@@ -26,7 +26,7 @@ export class SignView {
     this.mode = 'in';
     this.is_busy = false;
     this.name = field('sign-name', t('sign.name'), { name: 'username', autocomplete: 'username', required: true, maxlength: '32' });
-    this.display = field('sign-display-name', t('profile.name'), { name: 'name', autocomplete: 'name', autocapitalize: 'words', maxlength: '64', dir: 'auto' }, t('sign.display.note'));
+    this.display = field('sign-display-name', t('profile.name'), { name: 'name', autocomplete: 'name', autocapitalize: 'words', maxlength: '100', dir: 'auto' }, t('sign.display.note'));
     this.password = field('sign-password', t('sign.password'), {
       name: 'password', type: 'password', autocomplete: 'current-password', required: true, maxlength: '128',
     });

@@ -160,7 +160,7 @@ export class EnrollmentStep {
     if (isShown !== this.element.hidden) return;
     show(this.element, isShown);
     if (!isShown) return closeAll();
-    say(this.text, t('totp.enroll', { name: api.user }));
+    say(this.text, t('totp.enroll', { name: api.who?.name }));
     queueMicrotask(() => this.button.focus());
     if (auth.outcome?.action === 'totp-setup') this.start();
   }

@@ -13,6 +13,7 @@ import { openGuestEnd } from './guests.js';
 import { Integrations } from './integrations.js';
 import { link, openInvite, time } from './invite.js';
 import { offerToLeaveHidden, problemLine, showProblem } from './problems.js';
+import { mayRename, openRename } from './rename_user.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from './two_factor.js';
 import { UserGroupsPanel } from './user_groups.js';
@@ -160,6 +161,7 @@ class People {
       hidden: h('button', { type: 'button', class: 'link', 'data-testid': 'hidden-channels' }),
       address: h('small', { class: 'muted', role: 'status', 'data-testid': 'person-email' }),
       reveal: h('button', { type: 'button', class: 'link', 'data-testid': 'show-email', onclick: () => this.showAddress(name, parts) }, t('email.show')),
+      rename: h('button', { type: 'button', class: 'link', 'data-testid': 'rename-user', onclick: () => openRename(app, name, () => this.load()) }, t('rename.title')),
       end: h('button', { type: 'button', 'data-testid': 'set-guest-end' }, t('guest.end')),
       role: h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }), onchange: ({ target }) => this.give(name, target) }),
       badge: h('small', { class: 'badge' }),
@@ -173,7 +175,7 @@ class People {
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.problem, parts.hidden, parts.address, parts.reveal),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.problem, parts.hidden, parts.address, parts.reveal, parts.rename),
       h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend),
     );
     row.parts = parts;
@@ -199,6 +201,7 @@ class People {
     show(parts.end, may_help && item.role === 'guest' && !has_ended);
     parts.end.onclick = () => openGuestEnd(this.app, item, () => this.load());
     show(parts.reveal, this.has_email && !item.bot && !item.unclaimed && parts.address.textContent === '');
+    show(parts.rename, mayRename(this.app, item));
     show(parts.role, team.maySetRole(item));
     show(parts.badge, !team.maySetRole(item) && item.role !== 'member');
     const has_sign_in = !is_suspended && !item.bot && !item.unclaimed;

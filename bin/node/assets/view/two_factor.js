@@ -115,7 +115,7 @@ function showRecoveryCodes(app, codes) {
   });
   const download = button('recovery-download', t('totp.codes.download'), () => {
     const url = URL.createObjectURL(new Blob([text], { type: 'text/plain' }));
-    h('a', { href: url, download: `holdfast-recovery-codes-${app.api.user}.txt` }).click();
+    h('a', { href: url, download: `holdfast-recovery-codes-${app.api.who?.name}.txt` }).click();
     setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD_LIFETIME_MS);
   });
   const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'recovery-done', onclick: () => element.close() }, t('totp.codes.saved'));
