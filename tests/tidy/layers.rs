@@ -15,7 +15,7 @@ const LAYERS: [&[&str]; 11] = [
     &["offsite_target", "peers"],
     &["backup", "datadir", "genesis", "joining", "seal"],
     &["durable_fs", "site"],
-    &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
+    &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "units"],
     &["program_name"],
 ];
 

@@ -148,6 +148,7 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/node/web-push",
         "bin/chatctl",
         "bin/chatctl/client",
+        "bin/pem-file",
         "bin/slack-format",
         "bin/words",
     ];

@@ -92,7 +92,7 @@ pub(crate) fn check_client_certificate(path: &Path, name: Option<&str>) -> Resul
 /// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by the
 /// intermediates of the node's current one. Returns `None` if the node does not trust its issuer.
 pub(crate) fn trusted_chain(config: &Config, leaf_pem: &str) -> Result<Option<String>, NodeError> {
-    let current = engine::pem::read(&config.tls.cert).unwrap_or_default();
+    let current = pem_file::read(&config.tls.cert).unwrap_or_default();
     let current = String::from_utf8_lossy(&current);
     let intermediates = current.split_once(PEM_END).map_or("", |(_, rest)| rest.trim_start());
     let (roots, now_s) = (read_certificates(&config.tls.ca)?, unix_seconds(SystemTime::now()));
@@ -259,7 +259,7 @@ pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError>
 }
 
 fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
-    let pem = engine::pem::read(path).map_err(NodeError::io("read", path))?;
+    let pem = pem_file::read(path).map_err(NodeError::io("read", path))?;
     PrivateKeyDer::from_pem_slice(&pem).map_err(|error| NodeError::Certificate {
         path: path.to_path_buf(),
         problem: format!("not an unencrypted PEM private key: {error}"),
@@ -268,7 +268,7 @@ fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
 
 /// Reads all certificates in a file, in order. Fails if there is none.
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeError> {
-    decode_certificates(path, &engine::pem::read(path).map_err(NodeError::io("read", path))?)
+    decode_certificates(path, &pem_file::read(path).map_err(NodeError::io("read", path))?)
 }
 
 fn decode_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, NodeError> {

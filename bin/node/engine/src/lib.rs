@@ -30,7 +30,6 @@ pub mod clock;
 
 pub mod feature_level;
 
-pub mod pem;
 pub mod program_name;
 pub mod site;
 #[cfg(test)]

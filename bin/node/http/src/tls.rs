@@ -206,7 +206,7 @@ fn load_identity(Identity { cert, key }: &Identity) -> Result<Arc<CertifiedKey>,
         let path = path.clone();
         move |source| HttpError::Pem { what, path, source }
     };
-    let read = |path| engine::pem::read(path).map_err(pem::Error::Io);
+    let read = |path| pem_file::read(path).map_err(pem::Error::Io);
     let chain = read(cert)
         .and_then(|bytes| CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>())
         .map_err(pem("a certificate", cert))?;

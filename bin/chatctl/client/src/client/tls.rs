@@ -2,7 +2,7 @@
 //!
 //! A configured CA replaces the system's root certificates.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use rustls::{ClientConfig, RootCertStore, crypto::ring};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -36,10 +36,8 @@ fn add_file(roots: &mut RootCertStore, path: &Path) -> Result<(), ClientError> {
             "pass the cluster's ca.pem with --ca, or set `ca` in the configuration",
         )
     };
-    let pem = fs::read(path).map_err(|error| invalid(error.to_string()))?;
-    // The PEM parser would skip a section that begins with a byte order mark.
-    let pem = String::from_utf8_lossy(&pem).replace('\u{feff}', "");
-    let certificates: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes())
+    let pem = pem_file::read(path).map_err(|error| invalid(error.to_string()))?;
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|error| invalid(error.to_string()))?;
     if certificates.is_empty() {

@@ -204,7 +204,7 @@ async fn certificates_are_verified_against_the_ca_file() {
     assert!(Client::new(&options).unwrap_err().to_string().contains("No such file"));
     fs::write(&file, "text").unwrap();
     assert!(Client::new(&options).unwrap_err().to_string().contains("no certificate; set ca_file"));
-    fs::write(&file, pem).unwrap();
+    fs::write(&file, format!("\u{feff}{pem}")).unwrap();
     let client = client(&options);
     assert_eq!(post(&client, Source::Admin, &origin).await.unwrap().unwrap().body(), "ok");
     let message =
