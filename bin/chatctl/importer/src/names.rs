@@ -4,52 +4,20 @@ use std::collections::HashSet;
 
 use chat::{
     import::free_name,
-    limits::{self, FILE_NAME_BYTES_MAX, NAME_BYTES_MAX, TOPIC_BYTES_MAX},
+    limits::{FILE_NAME_BYTES_MAX, TOPIC_BYTES_MAX},
 };
 use sha2::{Digest as _, Sha256};
-use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+use unicode_normalization::UnicodeNormalization as _;
+use words::closest_name;
 
 /// The longest file extension that survives the truncation of a name.
 const EXTENSION_BYTES_MAX: usize = 16;
 /// The longest original channel name that a topic repeats.
 const ORIGINAL_BYTES_MAX: usize = 256;
 
-/// The valid name that is closest to `original`, unless none of its characters can be used.
-pub(crate) fn valid(original: &str) -> Option<String> {
-    if let Ok(name) = limits::name(original) {
-        return Some(name);
-    }
-    let mut name = String::new();
-    for c in original.nfkd().filter(|c| !is_combining_mark(*c)).flat_map(char::to_lowercase) {
-        match c {
-            'a'..='z' | '0'..='9' => name.push(c),
-            'ß' => name.push_str("ss"),
-            'æ' => name.push_str("ae"),
-            'œ' => name.push_str("oe"),
-            'þ' => name.push_str("th"),
-            'ø' => name.push('o'),
-            'ł' => name.push('l'),
-            'đ' | 'ð' => name.push('d'),
-            'ı' => name.push('i'),
-            _ if name.is_empty() => {}
-            '.' | '_' => name.push(c),
-            _ if name.ends_with('-') => {}
-            _ => name.push('-'),
-        }
-    }
-    name.truncate(NAME_BYTES_MAX);
-    // A final dot would be taken for the end of a sentence in a mention.
-    Some(name.trim_end_matches(['-', '.']).to_owned()).filter(|name| !name.is_empty())
-}
-
-/// Like [`valid`], but other scripts are transliterated.
-pub(crate) fn transliterated(original: &str) -> Option<String> {
-    valid(&deunicode::deunicode(&original.nfkc().collect::<String>()).replace('\'', ""))
-}
-
 /// A name such as `user-u123` for something whose own name cannot be used.
 pub(crate) fn from_key(prefix: &str, key: &str) -> String {
-    let name = valid(key).and_then(|key| valid(&format!("{prefix}-{key}")));
+    let name = closest_name(key).and_then(|key| closest_name(&format!("{prefix}-{key}")));
     name.unwrap_or_else(|| from_hash(prefix, key))
 }
 
@@ -125,7 +93,7 @@ pub(crate) fn file_name(original: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use chat::{NewFile, import::NAME_SUFFIX_MAX};
+    use chat::{NewFile, import::NAME_SUFFIX_MAX, limits};
     use proptest::prelude::*;
 
     use super::*;
@@ -141,7 +109,7 @@ mod tests {
             ("日本語", None),
             ("", None),
         ] {
-            assert_eq!(valid(original).as_deref(), expected, "{original}");
+            assert_eq!(closest_name(original).as_deref(), expected, "{original}");
         }
         assert_eq!(from_key("user", "U0123"), "user-u0123");
         assert_eq!(from_key("user", "田中"), from_hash("user", "田中"));
@@ -167,7 +135,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_input_gives_valid_output(text in "(?s).{0,300}") {
-            prop_assert!(valid(&text).is_none_or(|name| limits::is_name(&name)));
+            prop_assert!(closest_name(&text).is_none_or(|name| limits::is_name(&name)));
             prop_assert!(limits::is_name(&from_key("channel", &text)));
             prop_assert_eq!(limits::topic(&topic(&text.repeat(4), &text, "name")), Ok(()));
             let display_name = one_line(&text, limits::DISPLAY_NAME_BYTES_MAX);

@@ -239,7 +239,7 @@ fn usernames(users: &[User], mapping: &Mapping) -> Vec<String> {
         mapped: mapping.users.get(&user.key).and_then(|entry| entry.name.as_deref()),
         rank: 2 * u8::from(user.is_bot) + u8::from(user.suspended),
     });
-    assign(&candidates.collect::<Vec<_>>(), Namespace::of_users(), "user", names::valid)
+    assign(&candidates.collect::<Vec<_>>(), Namespace::of_users(), "user", words::closest_name)
 }
 
 fn is_skipped(conversation: &Conversation, mapping: &Mapping) -> bool {
@@ -259,7 +259,7 @@ fn channel_names(conversations: &[Conversation], mapping: &Mapping) -> Vec<Optio
         &candidates.collect::<Vec<_>>(),
         Namespace::default(),
         "channel",
-        names::transliterated,
+        words::transliterated,
     )
     .into_iter();
     conversations.iter().map(|it| if is_named(it) { assigned.next() } else { None }).collect()

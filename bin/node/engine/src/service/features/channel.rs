@@ -284,9 +284,10 @@ impl RequestContext {
     pub fn channel_name_for(&self, caller: Caller, title: &str) -> Result<String, ServiceError> {
         let title = validate_title(title)?;
         let derived = || {
-            self.read_untracked(|state| {
-                state.channel_name_for(caller.account, &transliterate(&title), &title)
-            })
+            // In a title, these separate words.
+            let name = words::transliterated(&title.replace(['.', '_'], " "));
+            let name = name.as_deref().unwrap_or("untitled");
+            self.read_untracked(|state| state.channel_name_for(caller.account, name, &title))
         };
         Ok(lookup_channel_name(&title).or_else(|_not_a_name| derived())?)
     }
@@ -325,15 +326,6 @@ impl RequestContext {
 fn validate_title(title: &str) -> Result<String, Rejection> {
     let title = normalize::word(title);
     check_title(title).map(|()| title.to_owned())
-}
-
-/// Derives a channel name from a title by transliteration.
-fn transliterate(title: &str) -> String {
-    let ascii = deunicode::deunicode(title).to_ascii_lowercase().replace('\'', "");
-    let words = ascii.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let mut name = words.collect::<Vec<_>>().join("-");
-    name.truncate(limits::NAME_BYTES_MAX);
-    if name.is_empty() { "untitled" } else { name.trim_end_matches('-') }.to_owned()
 }
 
 /// Normalizes a channel name for lookup. An invalid name is reported as a nonexistent channel.

@@ -1,12 +1,8 @@
 //! Derives the identity, username and display name from a provider's claims.
 
-use chat::{
-    TokenHash,
-    limits::{DISPLAY_NAME_BYTES_MAX, NAME_BYTES_MAX},
-};
+use chat::{TokenHash, limits::DISPLAY_NAME_BYTES_MAX};
 use oidc::Person;
 use sha2::{Digest as _, Sha256};
-use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 /// Hashes issuer and subject. The length prefix makes the encoding unambiguous. This is part of the data format.
 pub(super) fn identity(issuer: &str, subject: impl AsRef<[u8]>) -> TokenHash {
@@ -20,8 +16,8 @@ pub fn username(person: &Person) -> String {
     // Some providers use the e-mail address as the preferred username.
     let addresses = [&person.preferred_username, &person.email].into_iter().flatten();
     let local_parts = addresses.filter_map(|address| address.split('@').next());
-    let mut names = local_parts.chain(person.name.as_deref()).map(to_username);
-    names.find(|name| !name.is_empty()).unwrap_or_else(|| "user".to_owned())
+    let name = local_parts.chain(person.name.as_deref()).find_map(words::transliterated);
+    name.as_deref().unwrap_or("user").trim_end_matches(words::is_name_punctuation).to_owned()
 }
 
 /// Returns a valid display name, which may be empty.
@@ -34,21 +30,9 @@ pub fn display_name(person: &Person) -> String {
     line.trim_end().to_owned()
 }
 
-/// Drops accents, and replaces each run of other invalid characters with a hyphen.
-fn to_username(text: &str) -> String {
-    let letters = text.nfkd().filter(|c| !is_combining_mark(*c));
-    let lowercase = letters.collect::<String>().to_ascii_lowercase().replace('ß', "ss");
-    let words = lowercase.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_'));
-    let joined = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
-    let is_punctuation = |c: char| !c.is_ascii_alphanumeric();
-    let name: String =
-        joined.trim_start_matches(is_punctuation).chars().take(NAME_BYTES_MAX).collect();
-    name.trim_end_matches(is_punctuation).to_owned()
-}
-
 #[cfg(test)]
 mod tests {
-    use chat::limits;
+    use chat::limits::{self, NAME_BYTES_MAX};
     use proptest::{option, proptest};
 
     use super::*;
@@ -65,9 +49,12 @@ mod tests {
             (["Ann.Lee", "a@example.org", "A"], "ann.lee"),
             (["ann@example.org", "", ""], "ann"),
             (["", "bob+chat@example.org", "B"], "bob-chat"),
-            (["李", "@example.org", "Zoë  Groß"], "zoe-gross"),
+            (["иванов", "", ""], "ivanov"),
+            (["søren.weiß", "", ""], "soren.weiss"),
+            (["?", "@example.org", "Zoë  Groß"], "zoe-gross"),
             (["_-x-_", "", ""], "x"),
-            (["", "", "李"], "user"),
+            (["", "", "李"], "li"),
+            (["", "", "?"], "user"),
             (["", "", ""], "user"),
             ([&"a".repeat(NAME_BYTES_MAX + 1), "", ""], &"a".repeat(NAME_BYTES_MAX)),
         ] {
