@@ -32,7 +32,7 @@ pub enum TokenError {
     #[error("the token is from a newer version: install the inviting host's version here")]
     Newer,
     /// Its checksum or contents are wrong.
-    #[error("the token is mistyped or incomplete: copy its whole line again")]
+    #[error("the token is mistyped or incomplete: copy all of it again")]
     Damaged,
 }
 
@@ -56,10 +56,10 @@ impl Token {
         format!("{PREFIX}{VERSION}.{}", URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// Parses a token, which may have white space around it.
+    /// Parses a token, which may have white space anywhere, because a narrow console wraps it.
     pub fn parse(text: &str) -> Result<Self, TokenError> {
-        let parts =
-            chat::normalize::word(text).strip_prefix(PREFIX).and_then(|rest| rest.split_once('.'));
+        let joined: String = text.split_whitespace().map(chat::normalize::word).collect();
+        let parts = joined.strip_prefix(PREFIX).and_then(|rest| rest.split_once('.'));
         let (version, payload) =
             parts.filter(|_| text.len() <= BYTES_MAX).ok_or(TokenError::Other)?;
         match version.parse() {

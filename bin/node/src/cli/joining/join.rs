@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{self, BufRead as _, IsTerminal as _, Read as _},
+    io::{self, BufRead as _, BufReader, IsTerminal as _, Read},
     net::SocketAddr,
     path::Path,
     time::{Duration, SystemTime},
@@ -17,7 +17,7 @@ use engine::{
     genesis::token_hash,
     joining::{
         message::{self, NodeFiles, Request, Requirements, Response},
-        token::{self, Token},
+        token::{self, Token, TokenError},
     },
     program_name::PROGRAM,
 };
@@ -111,12 +111,37 @@ fn read_token(has_node: bool) -> Result<Option<Token>, NodeError> {
             if has_node { ", or just press Enter to start this host's node" } else { "" };
         note(&format!("Enter the token from `{PROGRAM} invite`{or_start}:"));
     }
-    let mut line = Vec::new();
-    let read = io::stdin().lock().take(token::BYTES_MAX as u64 + 1).read_until(b'\n', &mut line);
-    read.map_err(|source| NodeError::System { action: "read the token", source })?;
-    let token =
-        (!line.trim_ascii().is_empty()).then(|| Token::parse(&String::from_utf8_lossy(&line)));
-    token.transpose().map_err(|error| NodeError::Usage(format!("{error}; nothing was changed")))
+    read_token_lines(io::stdin().lock(), has_node)
+}
+
+/// Reads lines until they form a token, because it may have been wrapped or pasted after an empty line.
+pub(super) fn read_token_lines(
+    input: impl Read,
+    has_node: bool,
+) -> Result<Option<Token>, NodeError> {
+    let mut input = BufReader::new(input.take(token::BYTES_MAX as u64 + 1));
+    let mut text = Vec::new();
+    loop {
+        let start = text.len();
+        let read = input.read_until(b'\n', &mut text);
+        let count = read.map_err(|source| NodeError::System { action: "read the token", source })?;
+        let token =
+            (!text.trim_ascii().is_empty()).then(|| Token::parse(&String::from_utf8_lossy(&text)));
+        let is_last = input.buffer().is_empty();
+        let is_only_enter = is_last && text[start..].trim_ascii().is_empty();
+        match token {
+            None if count > 0 && !(has_node && is_only_enter) => {}
+            Some(Err(TokenError::Damaged)) if !is_only_enter => {
+                if is_last && io::stdin().is_terminal() {
+                    note("Enter the rest of the token, or just press Enter if there is no more:");
+                }
+            }
+            None | Some(_) => {
+                let usage = |error| NodeError::Usage(format!("{error}; nothing was changed"));
+                return token.transpose().map_err(usage);
+            }
+        }
+    }
 }
 
 fn check_existing(host: &Host, config: &Config, token: &Token) -> Result<(), NodeError> {

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::Read as _,
     net::{TcpListener, UdpSocket},
     path::Path,
     time::{Duration, SystemTime},
@@ -113,6 +114,31 @@ impl Pair {
             config: self.files().unwrap().config,
             running: Vec::new(),
         }
+    }
+}
+
+#[test]
+fn a_token_may_be_wrapped_or_follow_an_empty_line() {
+    let token = Token::generate("chat2.example.org:7410".parse().unwrap(), [7; 32]);
+    let text = token.encode();
+    let (head, tail) = text.split_at(80);
+    // Like a terminal, this input gives its parts one at a time.
+    let read = |first: &str, second: &str, has_node| {
+        join::read_token_lines(first.as_bytes().chain(second.as_bytes()), has_node)
+    };
+    for (first, second, has_node) in [
+        (format!("{head}\n"), format!("  {tail}\nignored\n"), true),
+        (format!("\r\n{head} \r\n\r\n{tail}"), String::new(), true),
+        ("\n".to_owned(), text.clone(), false),
+    ] {
+        assert_eq!(read(&first, &second, has_node).unwrap().as_ref(), Some(&token));
+    }
+    // Enter alone starts the host's node, or gives up on a damaged token.
+    assert_eq!(read("\n", &text, true).unwrap(), None);
+    assert_eq!(read("\n", "\n", false).unwrap(), None);
+    for rest in [tail, ""] {
+        let error = read(&format!("{head}\n\n"), rest, false).unwrap_err().to_string();
+        assert!(error.contains("mistyped or incomplete"), "{error}");
     }
 }
 
