@@ -105,13 +105,18 @@ impl Arguments {
     }
 }
 
+/// By JSON Schema, `10.0` is an integer. Rust prints it without the fraction.
+fn integer(value: &Value) -> Option<u64> {
+    value.as_u64().or_else(|| value.as_f64()?.to_string().parse().ok())
+}
+
 fn limit(value: &Value) -> Option<usize> {
-    usize::try_from(value.as_u64()?).ok().filter(|it| (1..=PAGE_ITEMS_MAX).contains(it))
+    usize::try_from(integer(value)?).ok().filter(|it| (1..=PAGE_ITEMS_MAX).contains(it))
 }
 
 /// Models often turn a string of digits into a number.
 fn message_id(value: &Value) -> Option<MessageId> {
-    value.as_u64().or_else(|| value.as_str()?.parse().ok()).map(MessageId)
+    integer(value).or_else(|| value.as_str()?.parse().ok()).map(MessageId)
 }
 
 fn time_us(value: &Value) -> Option<u64> {

@@ -259,6 +259,16 @@ async fn pages_stay_within_their_limits_and_skip_nothing() {
 }
 
 #[tokio::test]
+async fn an_integer_may_have_a_zero_fraction() {
+    let (node, olga) = team().await;
+    let (reader, _) = token(&node, &olga, "read").await;
+    node.send_many(&olga, "#ops", (0..3).map(|n| format!("plan {n}"))).await;
+    let arguments = json!({"conversation": "#ops", "limit": 2.0});
+    let page = call(&node, &reader, "read_messages", arguments).await;
+    assert_eq!(column(&page["messages"], "id").len(), 2, "{page}");
+}
+
+#[tokio::test]
 async fn a_read_examines_a_limited_number_of_deleted_messages() {
     let (node, olga) = team().await;
     let (bob, (reader, _)) = (node.register("bob").await, token(&node, &olga, "read").await);
@@ -318,6 +328,7 @@ async fn malformed_requests_get_specific_errors() {
     }
     for (name, value) in [
         ("limit", json!(51)),
+        ("limit", json!(1.5)),
         ("since", json!("today")),
         ("cursor", json!("7")),
         ("thread", json!(-1)),
