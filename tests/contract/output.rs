@@ -40,7 +40,7 @@ pub(crate) async fn facts() -> Facts {
     recorder.run_administration();
     recorder.run_reactions_and_files();
     recorder.run_bots_and_user_groups();
-    recorder.run_forwarding(&cluster);
+    recorder.run_forwarding().await;
     recorder.run_scheduling();
     recorder.run_guests_and_undo();
     recorder.run_import_and_export();

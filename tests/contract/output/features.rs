@@ -5,8 +5,10 @@ use std::{
     io::{BufRead as _, BufReader},
 };
 
+use axum::{Router, routing::post};
 use serde_json::Value;
 use tests::cluster::Cluster;
+use tokio::net::TcpListener;
 
 use super::{Recorder, record_types};
 
@@ -120,13 +122,16 @@ impl Recorder {
         self.run("alice", "hook revoke", &[text(&hook["id"])]);
     }
 
-    /// The app is a node, which responds to the event with 404.
-    pub(super) fn run_forwarding(&mut self, cluster: &Cluster) {
+    /// The app accepts every request.
+    pub(super) async fn run_forwarding(&mut self) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/app", listener.local_addr().unwrap());
+        let app = Router::new().route("/app", post(async |_event: String| ()));
+        tokio::spawn(async { axum::serve(listener, app).await });
         let token = self.run("alice", "token create", &["--label", "app", "--bot", "deploy"]);
-        let url = format!("{}/app", cluster.url(1));
         let mut forward = self.command("alice", &["bot", "forward", &url]);
         forward.env("HOLDFAST_TOKEN", text(&token["token"])).env("SLACK_SIGNING_SECRET", "secret");
-        let mut forward = forward.env("SSL_CERT_FILE", cluster.ca()).spawn().unwrap();
+        let mut forward = forward.spawn().unwrap();
         let mut notes = BufReader::new(forward.stderr.take().unwrap()).lines();
         assert!(notes.any(|note| note.unwrap().starts_with("forwarding from")));
         self.run("alice", "send", &["@deploy", "hello"]);

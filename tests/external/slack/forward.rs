@@ -21,6 +21,8 @@ use crate::PROGRAMS;
 const VICTIM: u64 = 2;
 /// The node that the app may reach, and the forwarder's second one.
 const SURVIVOR: u64 = 1;
+/// The path at which Bolt listens.
+const PATH: &str = "/slack/events";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bolt_for_javascript_over_http() {
@@ -72,7 +74,7 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
     team.settings.insert("SLACK_API_URL".to_owned(), api_url);
     team.settings.insert("SLACK_SIGNING_SECRET".to_owned(), "a shared secret".to_owned());
     let port = free_ports(1)[0] + 1;
-    let mut forwarder = start_forwarder(&team, port);
+    let mut forwarder = start_forwarder(&team, port, PATH);
     wait_for_output(&forwarder, "waiting for the app", 1).await;
     let mut app = start_app(&team, port);
     check_mention(&team, &mut app).await;
@@ -115,8 +117,15 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
     }
     mentions.insert(mention(&team).await);
     restart_with_a_wrong_secret(&mut team, port).await;
-    let _forwarder = start_forwarder(&team, port);
+    let mistyped = start_forwarder(&team, port, "/slack/event");
+    wait_for_output(&mistyped, "HTTP 404; check the path of the URL", 1).await;
+    assert!(!mistyped.output().contains("forwarding from"));
+    let forwarder = start_forwarder(&team, port, PATH);
     wait_for_replies(&team, &mentions).await;
+    // Neither app listens to plain messages.
+    team.send(OPS, "not for the bot").await;
+    wait_for_output(&forwarder, "message.channels accepted", 1).await;
+    assert!(!forwarder.output().contains("HTTP 404; check"), "{}", forwarder.output());
     let texts = team.bot_messages(OPS).await.into_iter().filter_map(|message| message.text);
     assert_eq!(Vec::from_iter(texts.filter(|text| text.contains("Deploy"))), [""; 0]);
     team.assert_no_unknown_methods().await;
@@ -126,18 +135,19 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
 async fn restart_with_a_wrong_secret(team: &mut Team, port: u16) {
     let name = "SLACK_SIGNING_SECRET".to_owned();
     let secret = team.settings.insert(name.clone(), "another secret".to_owned()).unwrap();
-    let mut forwarder = start_forwarder(team, port);
+    let mut forwarder = start_forwarder(team, port, PATH);
     eventually("the forwarder gives up", async || forwarder.exit_code().is_some()).await;
     assert_eq!(forwarder.exit_code(), Some(2), "{}", forwarder.output());
     team.settings.insert(name, secret);
 }
 
 /// Runs the manual's command line in a shell.
-fn start_forwarder(team: &Team, port: u16) -> Program {
+fn start_forwarder(team: &Team, port: u16, path: &str) -> Program {
     let mut lines = MANUAL.lines().filter_map(|line| line.trim().strip_prefix("$ "));
     let line = lines.find(|line| line.contains("chatctl bot forward")).unwrap();
     // With `exec`, signals reach the forwarder.
-    let line = format!("exec env {}", replaced(line, &[(":3000/", &format!(":{port}/"))]));
+    let line = replaced(line, &[(&format!(":3000{PATH}"), &format!(":{port}{path}"))]);
+    let line = format!("exec env {line}");
     let mut program = Program::new(team, &["sh", "-c", &line]);
     let chatctl = PROGRAMS.chatctl();
     let directory = Path::new(&chatctl).parent().unwrap().display();

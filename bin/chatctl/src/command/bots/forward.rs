@@ -23,7 +23,7 @@ use tokio::{
 
 use self::{
     queue::{Attempt, Queue, Verdict},
-    receiver::{Outcome, Receiver},
+    receiver::{Outcome, Receiver, Verification},
     request::{EVENTS, Kind, Mapping},
 };
 use crate::{ClientError, Envelope, SocketMode, app::App, output::visible_line, outside};
@@ -95,8 +95,8 @@ pub(super) async fn run(app: &App, args: ForwardArgs) -> Result<(), ClientError>
         let origin = url.origin().ascii_serialization();
         app.output.note(&format!("warning: messages to {origin} are not encrypted"));
     }
-    let receiver = &Receiver::new(*url, commands, actions, &secret)?;
     let mapping = Mapping { events, token: variable("SLACK_VERIFICATION_TOKEN")? };
+    let receiver = &Receiver::new(*url, commands, actions, &secret, mapping.token.clone())?;
     let mut forwarder =
         Forwarder { app, mapping, receiver, queue: Queue::default(), has_connected: false };
     let (mut stop, mut pause) = (StopSignals::new()?, Duration::ZERO);
@@ -114,9 +114,7 @@ pub(super) async fn run(app: &App, args: ForwardArgs) -> Result<(), ClientError>
             }
             End::SignatureRefused => {
                 socket.close().await;
-                let hint =
-                    "give the app the same SLACK_SIGNING_SECRET, and start again; the events wait";
-                return Err(ClientError::usage_hint("the app refuses the signature", hint));
+                return Err(signature_refused());
             }
             End::AppDown => socket.close().await,
             End::SocketLost(error) => app.output.note(&format!("reconnecting: {}", detail(&error))),
@@ -128,17 +126,18 @@ pub(super) async fn run(app: &App, args: ForwardArgs) -> Result<(), ClientError>
 }
 
 impl Forwarder<'_> {
-    /// Waits for the app, and then opens a socket. Unreachable nodes are an error only at the start.
+    /// Waits until the app passes the verification, and then opens a socket. Unreachable nodes are an error only at the start.
     async fn connect(&self, mut pause: Duration) -> Result<SocketMode, ClientError> {
         let mut reported = String::new();
         loop {
             sleep(pause).await;
             pause = RECONNECT_PAUSE;
-            let problem = match self.receiver.probe().await {
-                Err(reason) => {
+            let problem = match self.receiver.verify().await {
+                Verification::SignatureRefused => return Err(signature_refused()),
+                Verification::Failed(reason) => {
                     format!("the app at {}: {}", self.receiver.origin(), visible_line(&reason))
                 }
-                Ok(()) => match self.app.client()?.open_socket_mode().await {
+                Verification::Passed { .. } => match self.app.client()?.open_socket_mode().await {
                     Err(error @ ClientError::Unavailable { .. }) if self.has_connected => {
                         format!("a node: {}", detail(&error))
                     }
@@ -246,6 +245,11 @@ fn report(attempt: &Attempt, outcome: &Outcome, verdict: Verdict) -> (Value, Str
     };
     let text = format!("{} {} {result}: {}", request.id, request.name, details.join("; "));
     (object, visible_line(&text))
+}
+
+fn signature_refused() -> ClientError {
+    let hint = "give the app the same SLACK_SIGNING_SECRET, and start again; the events wait";
+    ClientError::usage_hint("the app refuses the signature", hint)
 }
 
 fn detail(error: &ClientError) -> String {

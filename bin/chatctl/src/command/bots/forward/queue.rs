@@ -18,8 +18,9 @@ const IN_FLIGHT_MAX: usize = 16;
 const QUEUED_MAX: usize = 2_048;
 /// The attempts that are remembered for the events that a new socket repeats.
 const HISTORY_MAX: usize = 4_096;
+/// Slack's schedule. It ends within the 10 minutes for which a new socket repeats an event.
 const RETRY_DELAYS: [Duration; 3] =
-    [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(25)];
+    [Duration::from_secs(1), Duration::from_mins(1), Duration::from_mins(5)];
 /// The longest wait of a command or a click for a free slot. Its user waits 4 s, of which the app has 3.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -127,8 +128,8 @@ impl Queue {
                 self.remove(request);
                 return Verdict::Pending;
             }
-            // Bolt responds with 404 to an event for which it has no listener.
-            Outcome::Response { status, .. } if status.as_u16() < 500 => {
+            Outcome::Unhandled => return self.complete(request, Verdict::Accepted),
+            Outcome::Response { status, .. } if status.is_success() => {
                 return self.complete(request, Verdict::Accepted);
             }
             Outcome::Response { forbids_retry: true, .. } => {
@@ -212,12 +213,14 @@ mod tests {
     }
 
     #[test]
-    fn any_other_status_below_500_accepts_an_event() {
-        for status in [200, 302, 404, 499] {
+    fn only_a_2xx_status_or_a_missing_listener_accepts_an_event() {
+        let accepted = [response(200), response(204), Outcome::Unhandled];
+        let retried = [302, 308, 400, 404, 429, 502].map(|it| (response(it), Verdict::Pending));
+        for (outcome, verdict) in accepted.map(|it| (it, Verdict::Accepted)).into_iter().chain(retried) {
             let (mut queue, now) = (Queue::default(), Instant::now());
             queue.push(event(1, 1), now);
-            assert_eq!(post(&mut queue, &response(status), now), (None, Verdict::Accepted));
-            assert!(queue.entries.is_empty());
+            assert_eq!(post(&mut queue, &outcome, now), (None, verdict), "{outcome:?}");
+            assert_eq!(queue.entries.is_empty(), verdict == Verdict::Accepted);
         }
     }
 

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use reqwest::{Response, StatusCode, Url, header, redirect};
+use reqwest::{RequestBuilder, Response, StatusCode, Url, header, redirect};
 use ring::hmac;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{queue::Attempt, request::Kind};
 use crate::{ClientError, outside};
@@ -30,6 +30,8 @@ pub(super) enum Outcome {
         /// The reply to a command, or the reason why it is unusable. Any other reply is null.
         reply: Result<Value, &'static str>,
     },
+    /// The app has no listener for the event. Bolt reports that with 404.
+    Unhandled,
     Timeout,
     /// The connection ended without a response. The app may have received the request.
     Broken(String),
@@ -39,7 +41,11 @@ pub(super) enum Outcome {
 
 impl Outcome {
     pub(super) const fn status(&self) -> Option<StatusCode> {
-        if let Self::Response { status, .. } = self { Some(*status) } else { None }
+        match self {
+            Self::Response { status, .. } => Some(*status),
+            Self::Unhandled => Some(StatusCode::NOT_FOUND),
+            Self::Timeout | Self::Broken(_) | Self::Unreachable(_) => None,
+        }
     }
 
     /// A published port of Docker accepts a connection and closes it while the app is down.
@@ -49,13 +55,10 @@ impl Outcome {
 
     pub(super) fn problem(&self) -> Option<&str> {
         match self {
-            Self::Response { status: StatusCode::UNAUTHORIZED, .. } => {
-                Some("check that the app has the same SLACK_SIGNING_SECRET")
+            Self::Response { status, reply, .. } => {
+                advice(*status).or_else(|| reply.as_ref().err().copied())
             }
-            Self::Response { status, .. } if status.is_redirection() => {
-                Some("redirects are not followed")
-            }
-            Self::Response { reply, .. } => reply.as_ref().err().copied(),
+            Self::Unhandled => Some("the app has no listener for it"),
             Self::Timeout => Some("no response within 3 s"),
             Self::Broken(reason) | Self::Unreachable(reason) => Some(reason),
         }
@@ -71,9 +74,23 @@ impl Outcome {
     }
 }
 
+/// The result of Slack's `url_verification` request.
+#[derive(Debug, Eq, PartialEq)]
+pub(super) enum Verification {
+    /// The app has responded with 2xx.
+    Passed {
+        has_challenge: bool,
+    },
+    SignatureRefused,
+    /// The reason why the app cannot take events yet.
+    Failed(String),
+}
+
 pub(super) struct Receiver {
     http: reqwest::Client,
     key: hmac::Key,
+    /// Slack's verification token.
+    token: Option<String>,
     events: Url,
     commands: Url,
     actions: Url,
@@ -85,6 +102,7 @@ impl Receiver {
         commands: Url,
         actions: Url,
         secret: &str,
+        token: Option<String>,
     ) -> Result<Self, ClientError> {
         let builder = reqwest::Client::builder()
             .tls_backend_preconfigured(outside::tls_config()?)
@@ -100,7 +118,7 @@ impl Receiver {
             ClientError::usage(format!("cannot create the HTTP client: {error}"))
         })?;
         let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
-        Ok(Self { http, key, events, commands, actions })
+        Ok(Self { http, key, token, events, commands, actions })
     }
 
     /// The URL for events, without the parts that can contain a secret.
@@ -108,36 +126,68 @@ impl Receiver {
         self.events.origin().ascii_serialization()
     }
 
-    /// Checks that the app responds, with any status. A TCP connection would not show that.
-    pub(super) async fn probe(&self) -> Result<(), String> {
-        let response = self.http.get(self.events.clone()).send().await;
-        drop(read_body(response.map_err(outside::root_cause)?).await);
-        Ok(())
+    /// Verifies the URL for events as Slack does, which finds a wrong path, a redirect or a wrong secret.
+    pub(super) async fn verify(&self) -> Verification {
+        let challenge = format!("challenge{}", Timestamp::now().as_nanosecond());
+        let token = self.token.as_deref().unwrap_or_default();
+        let body = json!({"type": "url_verification", "challenge": challenge, "token": token});
+        let response = match self.signed(Kind::Event, body.to_string()).send().await {
+            Ok(response) => response,
+            Err(error) => return Verification::Failed(outside::root_cause(error)),
+        };
+        let (status, body) = (response.status(), read_body(response).await.unwrap_or_default());
+        if status.is_success() {
+            let has_challenge = String::from_utf8_lossy(&body).contains(&challenge);
+            Verification::Passed { has_challenge }
+        } else if status == StatusCode::UNAUTHORIZED {
+            Verification::SignatureRefused
+        } else {
+            let advice = advice(status).unwrap_or("it needs a 2xx status");
+            Verification::Failed(format!("url_verification got HTTP {}; {advice}", status.as_u16()))
+        }
     }
 
-    pub(super) async fn post(&self, Attempt { request, retry }: &Attempt) -> Outcome {
-        let url = match request.kind {
+    fn signed(&self, kind: Kind, body: String) -> RequestBuilder {
+        let url = match kind {
             Kind::Event => &self.events,
             Kind::Command => &self.commands,
             Kind::Action => &self.actions,
         };
         let now_s = Timestamp::now().as_second();
-        let mut post = self
-            .http
+        self.http
             .post(url.clone())
-            .header(header::CONTENT_TYPE, request.kind.content_type())
+            .header(header::CONTENT_TYPE, kind.content_type())
             .header("x-slack-request-timestamp", now_s)
-            .header("x-slack-signature", signature(&self.key, now_s, &request.body));
+            .header("x-slack-signature", signature(&self.key, now_s, &body))
+            .body(body)
+    }
+
+    pub(super) async fn post(&self, Attempt { request, retry }: &Attempt) -> Outcome {
+        let mut post = self.signed(request.kind, request.body.clone());
         if let Some(retry) = retry {
             post = post.header("x-slack-retry-num", retry.number);
             post = post.header("x-slack-retry-reason", retry.reason);
         }
-        match post.body(request.body.clone()).send().await {
+        let outcome = match post.send().await {
             Ok(response) => outcome(request.kind, response).await,
             Err(error) if error.is_connect() => Outcome::Unreachable(outside::root_cause(error)),
             Err(error) if error.is_timeout() => Outcome::Timeout,
             Err(error) => Outcome::Broken(outside::root_cause(error)),
-        }
+        };
+        // A proxy also responds with 404 while the app is being deployed, so an earlier challenge proves nothing.
+        let is_unhandled = request.kind == Kind::Event
+            && outcome.status() == Some(StatusCode::NOT_FOUND)
+            && self.verify().await == Verification::Passed { has_challenge: true };
+        if is_unhandled { Outcome::Unhandled } else { outcome }
+    }
+}
+
+fn advice(status: StatusCode) -> Option<&'static str> {
+    match status.as_u16() {
+        300..400 => Some("redirects are not followed"),
+        401 | 403 => Some("check that the app has the same SLACK_SIGNING_SECRET"),
+        404 | 405 => Some("check the path of the URL"),
+        _ => None,
     }
 }
 
@@ -185,7 +235,6 @@ fn reply(body: &[u8], is_json: bool) -> Result<Value, &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::TcpListener,
@@ -205,7 +254,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url =
             |path| format!("http://{}/{path}", listener.local_addr().unwrap()).parse().unwrap();
-        let receiver = Receiver::new(url("events"), url("commands"), url("actions"), "s").unwrap();
+        let receiver = Receiver::new(url("events"), url("commands"), url("actions"), "s", None).unwrap();
         let attempt = Attempt { request: example(kind, "1", &json!({"a": "b"})).into(), retry };
         let app = async {
             let (mut tcp, mut request) = (listener.accept().await.unwrap().0, String::new());
@@ -266,6 +315,47 @@ mod tests {
         ] {
             let (outcome, _) = exchange("slash_commands", None, Some(response)).await;
             assert_eq!(outcome.problem(), Some(problem));
+        }
+    }
+
+    /// Starts an app that responds to `url_verification` with `status`, and to everything else with 404.
+    async fn app_without_listeners(status: u16, returns_challenge: bool) -> Receiver {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url: Url = format!("http://{}/", listener.local_addr().unwrap()).parse().unwrap();
+        tokio::spawn(async move {
+            while let Ok((mut tcp, _)) = listener.accept().await {
+                let mut request = String::new();
+                while !request.ends_with('}') {
+                    request.push(tcp.read_u8().await.unwrap().into());
+                }
+                let (head, body) = request.split_once("\r\n\r\n").unwrap();
+                let body: Value = serde_json::from_str(body).unwrap();
+                let is_verification = head.contains("X-Slack-Signature: v0=")
+                    && (body["type"] == "url_verification" && body["token"] == "t");
+                let status = if is_verification { status } else { 404 };
+                let reply = if returns_challenge { &body["challenge"] } else { &Value::Null };
+                let response = format!("HTTP/1.0 {status} x\r\n\r\n{reply}");
+                tcp.write_all(response.as_bytes()).await.unwrap();
+            }
+        });
+        Receiver::new(url.clone(), url.clone(), url, "s", Some("t".to_owned())).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_404_counts_as_delivery_only_while_the_app_returns_the_challenge() {
+        let failed = |reason: &str| Verification::Failed(format!("url_verification got {reason}"));
+        let event = Attempt { request: example("events_api", "1", &json!({})).into(), retry: None };
+        for (status, returns_challenge, expected) in [
+            (200, true, Verification::Passed { has_challenge: true }),
+            (204, false, Verification::Passed { has_challenge: false }),
+            (308, true, failed("HTTP 308; redirects are not followed")),
+            (401, true, Verification::SignatureRefused),
+            (404, true, failed("HTTP 404; check the path of the URL")),
+            (502, true, failed("HTTP 502; it needs a 2xx status")),
+        ] {
+            let receiver = app_without_listeners(status, returns_challenge).await;
+            assert_eq!(receiver.verify().await, expected);
+            assert_eq!(matches!(receiver.post(&event).await, Outcome::Unhandled), status == 200);
         }
     }
 
