@@ -7,7 +7,6 @@ use std::{
 
 use axum::{Router, routing::post};
 use serde_json::Value;
-use tests::cluster::Cluster;
 use tokio::net::TcpListener;
 
 use super::{Recorder, record_types};
