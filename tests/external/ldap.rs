@@ -5,6 +5,7 @@ use std::{fs, path::Path, process::Command, time::Duration};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use memchr::memmem;
 use reqwest::{Method, RequestBuilder};
+use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually, free_ports},
@@ -88,6 +89,14 @@ impl Team {
     fn assert_prints(&self, token: &str, line: &str, expected: &str) {
         let output = self.chatctl(token, line);
         assert!(output.contains(expected), "{line}: {output}");
+    }
+
+    /// Restarts the first node with new contents in one of its files.
+    async fn restart_with(&mut self, file: &str, contents: impl AsRef<[u8]>) {
+        self.cluster.kill(1);
+        fs::write(self.cluster.node_dir(1).join(file), contents).unwrap();
+        self.cluster.spawn(1);
+        self.cluster.ready(1).await;
     }
 
     /// Runs the manual's command for the sign-in policies.
@@ -251,7 +260,7 @@ fn second_factor_in_a_terminal(team: &Team) {
 async fn openldap_signs_out_only_a_person_whom_it_excludes() {
     let directory = Directory::openldap().await;
     let url = directory.ldaps.clone();
-    let team = Team::start(1, directory, &[&url], "").await;
+    let mut team = Team::start(1, directory, &[&url], "").await;
     team.set_policies();
     let (ann, bob) = (team.sign_in("ann").await, team.sign_in("bob").await);
     let has_error = |part: &'static str| {
@@ -260,11 +269,11 @@ async fn openldap_signs_out_only_a_person_whom_it_excludes() {
     let is_healthy = |it: &Value| it["error"].is_null() && it["checked"] == 2;
 
     // The filter matches nobody.
-    let members = |names: [&str; 2]| {
+    let members = |team: &Team, names: [&str; 2]| {
         let lines = names.map(|name| format!("\nmember: uid={name},dc=example,dc=org")).concat();
         team.directory.modify(&change("cn=chat", &format!("replace: member{lines}")));
     };
-    members(["nobody", "none"]);
+    members(&team, ["nobody", "none"]);
     team.wait_for_recheck("entries are missing", has_error("finds no entry")).await;
     team.assert_prints(
         &team.owner,
@@ -278,8 +287,10 @@ async fn openldap_signs_out_only_a_person_whom_it_excludes() {
     team.directory.modify(&set_password("changed"));
     team.wait_for_recheck("the bind fails", has_error("ldap.bind_dn failed")).await;
     assert_eq!(code(&team.sign_in("ann").await), "sso_unavailable");
-    members(["ann", "bob"]);
+    team.wait_for_recheck("the binds pause", has_error("paused")).await;
+    members(&team, ["ann", "bob"]);
     team.directory.modify(&set_password(SERVICE_PASSWORD));
+    team.restart_with("ldap.secret", SERVICE_PASSWORD).await;
     team.wait_for_recheck("both pass", is_healthy).await;
 
     hanging_delays_no_chat_request(&team, text(&ann["token"])).await;
@@ -325,6 +336,95 @@ async fn openldap_without_tls_is_a_warning() {
     let url = directory.ldap.clone();
     let team = Team::start(1, directory, &[&url], "plaintext = true\n").await;
     team.assert_prints(&team.owner, "doctor", "passwords are sent without encryption");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openldap_takes_names_and_files_as_people_bring_them() {
+    let directory = Directory::openldap().await;
+    let url = directory.ldaps.clone();
+    let mut team = Team::start(1, directory, &[&url], "").await;
+    team.set_policies();
+    team.directory.modify(
+        &[
+            openldap_person("иванов"),
+            change("cn=chat", "add: member\nmember: uid=иванов,dc=example,dc=org"),
+            change("uid=ann", "add: mail\nmail: a.lee@example.org\nmail: both@example.org"),
+            change("uid=bob", "add: mail\nmail: both@example.org"),
+            change("uid=eve", "add: mail\nmail: outsider@example.org"),
+        ]
+        .concat(),
+    );
+    assert_eq!(username(&team.sign_in("иванов").await), "ivanov");
+    for name in ["A.Lee@example.org", "ann@example.org", "TEAM\\ann"] {
+        assert_eq!(username(&team.sign_in(name).await), "ann", "{name}");
+    }
+    for name in ["both@example.org", "outsider@example.org", "TEAM\\eve", "TEAM\\", "*@example.org"]
+    {
+        assert_eq!(code(&team.sign_in(name).await), "bad_credentials", "{name}");
+    }
+
+    let read = |file| fs::read_to_string(team.cluster.node_dir(1).join(file)).unwrap();
+    let (pem, config) = (read("ldap-ca.pem"), read("node.toml"));
+    let der = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap().to_vec();
+    assert!(config.contains(")(!("));
+    for (file, contents) in [
+        ("ldap-ca.pem", format!("\u{feff}{pem}").into_bytes()),
+        ("ldap-ca.pem", der),
+        ("node.toml", config.replace(")(!(", ")\\n  (! (").into_bytes()),
+    ] {
+        team.restart_with(file, contents).await;
+        assert_eq!(username(&team.sign_in("ann").await), "ann", "{file}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openldap_with_a_version_1_certificate_gets_advice() {
+    let directory = Directory::openldap_with(|dir| {
+        // OpenSSL 3.2 and later need `-x509v1`, and earlier ones do not know it.
+        let script = "openssl req -new -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -keyout server.key -out request && \
+                      { openssl req -x509v1 -in request -key server.key -config /dev/null -out server.pem || \
+                      openssl x509 -req -in request -key server.key -out server.pem; } && cp server.pem ca.pem";
+        let output = Command::new("sh").args(["-c", script]).current_dir(dir).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    })
+    .await;
+    let url = directory.ldaps.clone();
+    let team = Team::start(1, directory, &[&url], "").await;
+    team.assert_prints(&team.owner, "doctor", "issue one with extensions");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn samba_ends_an_expired_account_and_keeps_the_search_account_unlocked() {
+    let directory = Directory::samba(env!("CARGO_TARGET_TMPDIR"));
+    let url = directory.ldaps.clone();
+    let mut team = Team::start(1, directory, &[&url], "").await;
+    team.set_policies();
+    let (ann, bob) = (team.sign_in("EXAMPLE\\ann").await, team.sign_in("bob@example.org").await);
+    assert_eq!((username(&ann), username(&bob)), ("ann", "bob"));
+    let matches = team.chatctl(&team.owner, "admin ldap bob");
+    assert!(matches.contains("matches ldap.filter") && !matches.contains("can sign in"));
+
+    team.directory.modify(
+        "dn: dc=example,dc=org\nchangetype: modify\nreplace: lockoutThreshold\nlockoutThreshold: 6\n",
+    );
+    team.restart_with("ldap.secret", "mistyped").await;
+    for _ in 0..8 {
+        assert_eq!(code(&team.sign_in("ann").await), "sso_unavailable");
+    }
+    team.assert_prints(&team.owner, "doctor", "so it is paused for");
+    team.restart_with("ldap.secret", SERVICE_PASSWORD).await;
+    assert_eq!(username(&team.sign_in("ann").await), "ann");
+
+    let expire = |name: &str, ticks: u64| {
+        let lines = format!("replace: accountExpires\naccountExpires: {ticks}");
+        team.directory.modify(&change(&format!("cn={name},cn=Users"), &lines));
+    };
+    expire("ann", 0);
+    expire("bob", 132_223_104_000_000_000);
+    team.wait_for_recheck("Bob is refused", |it| it["refused"] == 1).await;
+    assert!(team.accepts(&ann).await && !team.accepts(&bob).await);
+    let expired = "bob cannot sign in: the account expired at 2020-01-01T00:00:00Z";
+    team.assert_prints(&team.owner, "admin ldap bob", expired);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -54,8 +54,13 @@ pub struct Directory {
 impl Directory {
     /// Starts `slapd`. Like Active Directory, it accepts an empty password as an anonymous bind.
     pub async fn openldap() -> Self {
+        Self::openldap_with(write_certificates).await
+    }
+
+    /// Starts `slapd` after `write` has put `ca.pem`, `server.pem` and `server.key` into its directory.
+    pub async fn openldap_with(write: fn(&Path)) -> Self {
         let dir = TempDir::new().unwrap();
-        write_certificates(dir.path());
+        write(dir.path());
         fs::write(dir.path().join("slapd.conf"), slapd_config(dir.path())).unwrap();
         let ports = free_ports(2);
         let (ldap, ldaps) = (

@@ -1,6 +1,6 @@
 //! One connection to a server, with one operation at a time: `StartTLS`, simple bind and search.
 
-use std::io;
+use std::{io, time::SystemTime};
 
 use futures_util::FutureExt as _;
 use ldap3::{LdapResult, Scope, SearchEntry, SearchOptions, exop::Exop};
@@ -8,13 +8,16 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    Entry, MAIL_BYTES_MAX, Server, Settings, VALUE_BYTES_MAX,
+    Entry, FAILED_BINDS_MAX, Lookup, MAIL_BYTES_MAX, Server, Settings, VALUE_BYTES_MAX,
     guard::{self, Stream},
 };
 
 /// Maximum characters of a server's diagnostic message that are reported.
 const DIAGNOSTIC_CHARS_MAX: usize = 160;
 const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
+/// The seconds from 1601, when Active Directory's times begin, to 1970.
+const FILETIME_EPOCH_S: u64 = 11_644_473_600;
+const FILETIME_TICKS_PER_S: u64 = 10_000_000;
 
 const SUCCESS: u32 = 0;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
@@ -29,6 +32,16 @@ pub(crate) enum Problem {
     Connect(io::Error),
     #[error("TLS failed, so check ldap.ca: {0}")]
     Tls(io::Error),
+    #[error(
+        "the server's certificate is X.509 version 1, which is not supported; issue one with extensions, for example \
+         by giving `openssl x509 -req` an `-extfile` that sets subjectAltName"
+    )]
+    CertificateVersion,
+    #[error(
+        "the bind as ldap.bind_dn failed {FAILED_BINDS_MAX} times, so it is paused for {minutes} min to avoid a \
+         lockout; correct ldap.bind_password_file or that account, and restart this node"
+    )]
+    Paused { minutes: u64 },
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
     #[error("no response in time")]
@@ -39,10 +52,23 @@ pub(crate) enum Problem {
     Failed { operation: &'static str, code: u32, diagnostic: String },
 }
 
+impl Problem {
+    /// Whether the server has refused the account of a bind.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Failed { code, .. } if REFUSALS.contains(code))
+    }
+
+    fn of_handshake(error: io::Error) -> Self {
+        // rustls has no variant for this error of its certificate parser.
+        let is_version_1 = error.to_string().contains("UnsupportedCertVersion");
+        if is_version_1 { Self::CertificateVersion } else { Self::Tls(error) }
+    }
+}
+
 /// The entries that a search has returned.
 pub(crate) struct SearchResult {
-    /// `None` for an entry that has no readable login name, or not exactly one id.
-    pub(crate) entries: Vec<Option<Entry>>,
+    /// The result that each entry would give if it were the only one.
+    pub(crate) entries: Vec<Lookup>,
     /// Whether more entries match.
     pub(crate) is_truncated: bool,
 }
@@ -70,7 +96,7 @@ impl Connection {
         }
         // The handshake's future is large.
         let handshake = Box::pin(tls.connect(server.name.clone(), stream));
-        Ok(Self(Box::new(handshake.await.map_err(Problem::Tls)?)))
+        Ok(Self(Box::new(handshake.await.map_err(Problem::of_handshake)?)))
     }
 
     pub(crate) async fn bind_service(&mut self, dn: &str, password: &str) -> Result<(), Problem> {
@@ -93,15 +119,21 @@ impl Connection {
         settings: &Settings,
         filter: &str,
     ) -> Result<SearchResult, Problem> {
-        let attributes =
-            [&settings.login_attribute, &settings.id_attribute, "displayName", "cn", "mail"];
+        let attributes = [
+            &settings.login_attribute,
+            &settings.id_attribute,
+            "displayName",
+            "cn",
+            "mail",
+            "accountExpires",
+        ];
         let search = guard::run(&mut *self.0, |mut ldap| {
             async move {
                 let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(2));
                 let found =
                     ldap.search(&settings.base_dn, Scope::Subtree, filter, attributes).await?;
                 let entries = found.0.into_iter().map(SearchEntry::construct);
-                Ok((entries.map(|it| to_person(&it, settings)).collect(), found.1))
+                Ok((entries.map(|it| to_lookup(&it, settings)).collect(), found.1))
             }
             .boxed()
         });
@@ -129,6 +161,21 @@ fn require_success(operation: &'static str, result: &LdapResult) -> Result<(), P
     let line: String = line.take(DIAGNOSTIC_CHARS_MAX).collect();
     let diagnostic = if line.is_empty() { line } else { format!(" ({line})") };
     Err(Problem::Failed { operation, code: result.rc, diagnostic })
+}
+
+fn to_lookup(entry: &SearchEntry, settings: &Settings) -> Lookup {
+    // A filter cannot do this, because it cannot name the present time.
+    let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    match expiry_s(entry) {
+        Some(at_s) if at_s <= now_s => Lookup::Expired { at_s },
+        Some(_) | None => to_person(entry, settings).map_or(Lookup::Incomplete, Lookup::One),
+    }
+}
+
+/// Active Directory's `accountExpires`, in seconds since 1970. Zero means never, and the largest value is never reached.
+fn expiry_s(entry: &SearchEntry) -> Option<u64> {
+    let ticks: u64 = str::from_utf8(values(entry, "accountExpires").first()?).ok()?.parse().ok()?;
+    (ticks != 0).then(|| (ticks / FILETIME_TICKS_PER_S).saturating_sub(FILETIME_EPOCH_S))
 }
 
 fn to_person(entry: &SearchEntry, settings: &Settings) -> Option<Entry> {

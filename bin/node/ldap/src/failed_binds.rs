@@ -23,7 +23,7 @@ impl FailedBinds {
     /// Records a failure, or returns false if the entry is at its limit.
     pub(crate) fn add(&self, id: &[u8], now: Instant) -> bool {
         let mut failures = self.lock();
-        if is_at_limit(&failures, id, now) {
+        if pause(&failures, id, now).is_some() {
             return false;
         }
         if failures.len() == REMEMBERED_MAX {
@@ -33,15 +33,14 @@ impl FailedBinds {
         true
     }
 
-    pub(crate) fn remove_last(&self, id: &[u8]) {
-        let mut failures = self.lock();
-        if let Some(position) = failures.iter().rposition(|(_, it)| it == id) {
-            failures.remove(position);
-        }
+    /// Forgets the entry's failures after a success, as the directory does.
+    pub(crate) fn clear(&self, id: &[u8]) {
+        self.lock().retain(|(_, it)| it != id);
     }
 
-    pub(crate) fn is_locked(&self, id: &[u8], now: Instant) -> bool {
-        is_at_limit(&self.lock(), id, now)
+    /// Returns the time for which the entry stays at its limit, if it has reached that.
+    pub(crate) fn pause(&self, id: &[u8], now: Instant) -> Option<Duration> {
+        pause(&self.lock(), id, now)
     }
 
     fn lock(&self) -> MutexGuard<'_, Failures> {
@@ -49,9 +48,10 @@ impl FailedBinds {
     }
 }
 
-fn is_at_limit(failures: &Failures, id: &[u8], now: Instant) -> bool {
+fn pause(failures: &Failures, id: &[u8], now: Instant) -> Option<Duration> {
     let recent = failures.iter().rev().take_while(|(at, _)| now < *at + FAILED_BINDS_PERIOD);
-    recent.filter(|(_, it)| it == id).count() >= FAILED_BINDS_MAX
+    let (oldest, _) = recent.filter(|(_, it)| it == id).nth(FAILED_BINDS_MAX - 1)?;
+    Some(*oldest + FAILED_BINDS_PERIOD - now)
 }
 
 #[cfg(test)]
@@ -64,9 +64,11 @@ mod tests {
         let minute = |count: u64| start + Duration::from_mins(count);
         let admitted = Vec::from_iter((0..25).filter(|count| binds.add(b"ann", minute(*count))));
         assert_eq!(admitted, [0, 1, 2, 3, 4, 15, 16, 17, 18, 19]);
-        assert!(binds.is_locked(b"ann", minute(25)) && !binds.is_locked(b"bob", minute(25)));
-        binds.remove_last(b"ann");
-        assert!(!binds.is_locked(b"ann", minute(25)));
+        assert_eq!(binds.pause(b"ann", minute(25)), Some(Duration::from_mins(5)));
+        assert_eq!(binds.pause(b"bob", minute(25)), None);
+        assert!(binds.add(b"bob", minute(25)));
+        binds.clear(b"ann");
+        assert_eq!(*binds.lock(), [(minute(25), b"bob".to_vec())]);
     }
 
     #[test]

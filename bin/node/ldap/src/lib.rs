@@ -20,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::time::timeout;
+use tokio::{sync::Mutex, time::timeout};
 use tokio_rustls::TlsConnector;
 
 use self::{
@@ -72,6 +72,11 @@ pub enum Lookup {
     Ambiguous,
     /// One entry matches, but it has no readable login name, or not exactly one id.
     Incomplete,
+    /// One entry matches, but its `accountExpires` has passed.
+    Expired {
+        /// That time, in seconds since 1970.
+        at_s: u64,
+    },
 }
 
 /// A directory with one or more equivalent servers.
@@ -83,6 +88,10 @@ pub struct Directory {
     /// The position of the last server that worked.
     preferred: AtomicUsize,
     failed_binds: FailedBinds,
+    /// The refused binds of `bind_dn`. They are kept apart, so that people's failures cannot displace them.
+    refused_service_binds: FailedBinds,
+    /// One lock per server, held during a bind as `bind_dn`, so that concurrent requests cannot exceed that limit.
+    service_binds: Vec<Mutex<()>>,
 }
 
 impl fmt::Debug for Directory {
@@ -93,7 +102,8 @@ impl fmt::Debug for Directory {
 
 /// A search and, if there is a password, a bind as the entry that it finds.
 struct Request<'a> {
-    filter: String,
+    /// Each filter is used only if those before it find nothing.
+    filters: Vec<String>,
     password: Option<&'a str>,
 }
 
@@ -107,14 +117,20 @@ impl Directory {
         bind_password: String,
         ca: Option<&[u8]>,
     ) -> Result<Self, String> {
-        Ok(Self {
+        Ok(Self::with_tls(settings, bind_password, tls::connector(ca)?))
+    }
+
+    fn with_tls(settings: Settings, bind_password: String, tls: TlsConnector) -> Self {
+        Self {
+            service_binds: settings.servers.iter().map(|_| Mutex::default()).collect(),
             settings,
             bind_password,
-            tls: tls::connector(ca)?,
+            tls,
             timeout: SERVER_TIMEOUT,
             preferred: AtomicUsize::new(0),
             failed_binds: FailedBinds::default(),
-        })
+            refused_service_binds: FailedBinds::default(),
+        }
     }
 
     /// Returns the settings.
@@ -140,7 +156,9 @@ impl Directory {
         }
         Ok(match self.by_name(name, Some(&self.settings.filter), Some(password)).await? {
             Lookup::One(entry) => Some(entry),
-            Lookup::Missing | Lookup::Ambiguous | Lookup::Incomplete => None,
+            Lookup::Missing | Lookup::Ambiguous | Lookup::Incomplete | Lookup::Expired { .. } => {
+                None
+            }
         })
     }
 
@@ -165,14 +183,14 @@ impl Directory {
     /// # Errors
     /// No server gave a usable response.
     pub async fn find_id(&self, id: &[u8]) -> Result<Lookup, Unavailable> {
-        let filter = matching(Some(&self.settings.filter), &self.settings.id_attribute, id);
-        self.send(&Request { filter, password: None }).await
+        let filter = matching(Some(&self.settings.filter), &[&self.settings.id_attribute], id);
+        self.send(&Request { filters: vec![filter], password: None }).await
     }
 
     /// Whether this entry has reached the limit on failed binds.
     #[must_use]
     pub fn is_locked(&self, entry: &Entry) -> bool {
-        self.failed_binds.is_locked(&entry.id, Instant::now())
+        self.failed_binds.pause(&entry.id, Instant::now()).is_some()
     }
 
     /// Checks that a server accepts `bind_dn`, and that the filter finds an entry with both attributes.
@@ -184,7 +202,7 @@ impl Directory {
         let filter = format!("(&{}({login_attribute}=*)({id_attribute}=*))", filter.as_str());
         let result = timeout(self.timeout, self.search(server, &filter)).await;
         let found = result.unwrap_or(Err(Problem::Timeout)).map_err(|it| it.to_string())?;
-        if found.entries.iter().any(Option::is_some) {
+        if found.entries.iter().any(|it| *it != Lookup::Incomplete) {
             return Ok(());
         }
         Err(format!("the filter finds no entry with {login_attribute} and one {id_attribute}"))
@@ -199,8 +217,18 @@ impl Directory {
         if !(1..=VALUE_BYTES_MAX).contains(&name.len()) || name.contains(char::is_control) {
             return Ok(Lookup::Missing);
         }
-        let filter = matching(filter, &self.settings.login_attribute, name.as_bytes());
-        self.send(&Request { filter, password }).await
+        let by_login =
+            |login: &str| matching(filter, &[&self.settings.login_attribute], login.as_bytes());
+        // The login goes first, because some directories let people choose their own `mail`.
+        let mut filters = vec![by_login(name)];
+        let without_domain = if let Some((local_part, _)) = name.rsplit_once('@') {
+            filters.push(matching(filter, &["userPrincipalName", "mail"], name.as_bytes()));
+            Some(local_part)
+        } else {
+            name.split_once('\\').map(|(_, login)| login)
+        };
+        filters.extend(without_domain.filter(|login| !login.is_empty()).map(by_login));
+        self.send(&Request { filters, password }).await
     }
 
     /// Tries each server once, beginning with the last that worked.
@@ -223,14 +251,10 @@ impl Directory {
 
     /// An entry whose password is refused counts as missing.
     async fn send_to(&self, server: &Server, request: &Request<'_>) -> Result<Lookup, Problem> {
-        let found = self.search(server, &request.filter).await?;
-        let entry = match (&found.entries[..], found.is_truncated) {
-            ([], false) => return Ok(Lookup::Missing),
-            ([entry], false) => entry.clone(),
-            _ => return Ok(Lookup::Ambiguous),
+        let found = self.first_match(server, &request.filters).await?;
+        let (Lookup::One(entry), Some(password)) = (&found, request.password) else {
+            return Ok(found);
         };
-        let Some(entry) = entry else { return Ok(Lookup::Incomplete) };
-        let Some(password) = request.password else { return Ok(Lookup::One(entry)) };
         let mut connection = Connection::open(server, self.settings.plaintext, &self.tls).await?;
         // The bind counts as failed until it has succeeded, because the directory may count one whose response is lost.
         if !self.failed_binds.add(&entry.id, Instant::now()) {
@@ -238,21 +262,56 @@ impl Directory {
         }
         let is_accepted = connection.bind_person(&entry.dn, password).await?;
         if is_accepted {
-            self.failed_binds.remove_last(&entry.id);
+            self.failed_binds.clear(&entry.id);
         }
-        Ok(if is_accepted { Lookup::One(entry) } else { Lookup::Missing })
+        Ok(if is_accepted { found } else { Lookup::Missing })
+    }
+
+    async fn first_match(&self, server: &Server, filters: &[String]) -> Result<Lookup, Problem> {
+        for filter in filters {
+            let found = self.search(server, filter).await?;
+            match (&found.entries[..], found.is_truncated) {
+                ([], false) => {}
+                ([only], false) => return Ok(only.clone()),
+                _ => return Ok(Lookup::Ambiguous),
+            }
+        }
+        Ok(Lookup::Missing)
     }
 
     async fn search(&self, server: &Server, filter: &str) -> Result<SearchResult, Problem> {
-        let Settings { bind_dn, plaintext, .. } = &self.settings;
-        let mut connection = Connection::open(server, *plaintext, &self.tls).await?;
-        connection.bind_service(bind_dn, &self.bind_password).await?;
+        let mut connection = Connection::open(server, self.settings.plaintext, &self.tls).await?;
+        self.bind_service(server, &mut connection).await?;
         connection.search(&self.settings, filter).await
+    }
+
+    /// Only a refusal counts here, or an outage would pause all sign-ins for longer than it lasts.
+    async fn bind_service(
+        &self,
+        server: &Server,
+        connection: &mut Connection,
+    ) -> Result<(), Problem> {
+        let position = self.settings.servers.iter().position(|it| it == server);
+        let _turn = self.service_binds[position.unwrap_or_default()].lock().await;
+        let (dn, refused) = (&self.settings.bind_dn, &self.refused_service_binds);
+        if let Some(pause) = refused.pause(dn.as_bytes(), Instant::now()) {
+            return Err(Problem::Paused { minutes: pause.as_secs() / 60 + 1 });
+        }
+        let result = connection.bind_service(dn, &self.bind_password).await;
+        if result.is_ok() {
+            refused.clear(dn.as_bytes());
+        } else if result.as_ref().is_err_and(Problem::is_refusal) {
+            refused.add(dn.as_bytes(), Instant::now());
+        }
+        result
     }
 }
 
-/// Narrows `filter` to the entries with this value. Every byte is escaped, because an id may be binary.
-fn matching(filter: Option<&Filter>, attribute: &str, value: &[u8]) -> String {
+/// Narrows `filter` to the entries with this value in any of `attributes`. Every byte is escaped, because an id may be
+/// binary.
+fn matching(filter: Option<&Filter>, attributes: &[&str], value: &[u8]) -> String {
     let escaped: Vec<_> = value.iter().map(|byte| format!("\\{byte:02x}")).collect();
-    format!("(&{}({attribute}={}))", filter.map_or("", Filter::as_str), escaped.concat())
+    let terms = Vec::from_iter(attributes.iter().map(|it| format!("({it}={})", escaped.concat())));
+    let any = if let [only] = &terms[..] { only.clone() } else { format!("(|{})", terms.concat()) };
+    format!("(&{}{any})", filter.map_or("", Filter::as_str))
 }

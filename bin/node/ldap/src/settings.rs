@@ -76,14 +76,32 @@ impl fmt::Display for Server {
 pub struct Filter(String);
 
 impl Filter {
-    /// Parses the string form of RFC 4515.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
+    /// Parses the string form of RFC 4515. Unlike there, white space may surround each term.
+    ///
+    /// # Errors
+    /// The reason why it is not valid.
+    pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > FILTER_BYTES_MAX || text.matches('(').count() > FILTER_TERMS_MAX {
-            return None;
+            return Err("it is too long".to_owned());
         }
+        // A value has no unescaped parentheses, so each piece is an operator, or a comparison and closing parentheses.
+        let mut pieces = Vec::new();
+        for piece in text.split('(') {
+            let Some((comparison, closing)) = piece.trim_start().split_once(')') else {
+                pieces.push(piece.trim().to_owned());
+                continue;
+            };
+            if ldap3::parse_filter(format!("({comparison})")).is_err() {
+                return Err(format!("the term ({}) is not valid", comparison.escape_debug()));
+            }
+            pieces.push(format!("{comparison}){}", closing.replace(char::is_whitespace, "")));
+        }
+        let text = pieces.join("(");
         // The parser also accepts a single term without parentheses, which could not be combined with another.
-        (text.starts_with('(') && ldap3::parse_filter(text).is_ok()).then(|| Self(text.to_owned()))
+        if !text.starts_with('(') || ldap3::parse_filter(&text).is_err() {
+            return Err("a parenthesis or an operator is missing or misplaced".to_owned());
+        }
+        Ok(Self(text))
     }
 
     /// Returns the string form.

@@ -93,7 +93,8 @@ impl Scripted {
                         Err(_) => continue,
                     },
                 };
-                copy.serve(stream, &response).await;
+                let (copy, response) = (copy.clone(), response.clone());
+                tokio::spawn(async move { copy.serve(stream, &response).await });
             }
         });
         server
@@ -140,14 +141,8 @@ fn settings(urls: &[&str]) -> Settings {
 fn directory(urls: &[&str]) -> Directory {
     static TLS: std::sync::LazyLock<TlsConnector> =
         std::sync::LazyLock::new(|| tls::connector(None).unwrap());
-    Directory {
-        settings: settings(urls),
-        bind_password: "right".to_owned(),
-        tls: TLS.clone(),
-        timeout: Duration::from_mins(1),
-        preferred: AtomicUsize::new(0),
-        failed_binds: FailedBinds::default(),
-    }
+    let directory = Directory::with_tls(settings(urls), "right".to_owned(), TLS.clone());
+    Directory { timeout: Duration::from_mins(1), ..directory }
 }
 
 async fn lookup(response: Vec<u8>) -> Result<Lookup, Unavailable> {
@@ -269,6 +264,51 @@ async fn failed_binds_are_limited_per_entry_whatever_name_finds_it() {
 }
 
 #[tokio::test]
+async fn a_success_clears_the_failed_binds() {
+    let directory = directory(&[&Scripted::start(found(&[ann()]), None).await.url]);
+    for _ in 0..3 {
+        for _ in 1..FAILED_BINDS_MAX {
+            assert_eq!(directory.authenticate("ann", "wrong").await, Ok(None));
+        }
+        assert!(directory.authenticate("ann", "right").await.unwrap().is_some());
+    }
+}
+
+#[tokio::test]
+async fn refused_binds_of_the_search_account_are_limited() {
+    let server = Scripted::start(found(&[ann()]), None).await;
+    let mut directory = directory(&[&server.url]);
+    // Neither an outage nor refusals before a success count.
+    for (password, count) in [("busy", FAILED_BINDS_MAX), ("typo", FAILED_BINDS_MAX - 1)] {
+        directory.bind_password = password.to_owned();
+        for _ in 0..count {
+            directory.find("ann").await.unwrap_err();
+        }
+        directory.bind_password = "right".to_owned();
+        directory.find("ann").await.unwrap();
+    }
+    directory.bind_password = "wrong".to_owned();
+    futures_util::future::join_all((0..16).map(|_| directory.find_id(b"1"))).await;
+    let error = directory.probe(&directory.settings.servers[0]).await.unwrap_err();
+    assert!(error.contains("paused for 15 min"), "{error}");
+    assert_eq!(server.count(b"wrong"), FAILED_BINDS_MAX);
+}
+
+#[tokio::test]
+async fn an_account_expires_only_at_a_past_time() {
+    let expiring = |ticks: &str| found(&[ann_with("accountExpires", &[ticks.as_bytes()])]);
+    // The third is in the year 3000.
+    for never in ["0", "9223372036854775807", "441481536000000000", "-1", "soon"] {
+        assert!(matches!(lookup(expiring(never)).await, Ok(Lookup::One(_))), "{never}");
+    }
+    assert_eq!(lookup(expiring("1")).await, Ok(Lookup::Expired { at_s: 0 }));
+    let directory = directory(&[&Scripted::start(expiring("132223104000000000"), None).await.url]);
+    assert_eq!(directory.find_id(b"1").await, Ok(Lookup::Expired { at_s: 1_577_836_800 }));
+    assert_eq!(directory.authenticate("ann", "right").await, Ok(None));
+    directory.probe(&directory.settings.servers[0]).await.unwrap();
+}
+
+#[tokio::test]
 async fn servers_are_tried_from_the_last_that_worked() {
     let (broken, working) = (Vec::new(), found(&[]));
     let (broken, working) =
@@ -335,7 +375,7 @@ fn settings_are_parsed_whole() {
     let nested = |depth: usize| format!("{}(a=b){}", "(!".repeat(depth - 1), ")".repeat(depth - 1));
     let long = |size: usize| format!("(a={})", "b".repeat(size - 4));
     for text in [nested(FILTER_TERMS_MAX), long(FILTER_BYTES_MAX)] {
-        assert!(Filter::parse(&text).is_some());
+        assert!(Filter::parse(&text).is_ok_and(|it| it.as_str() == text));
     }
     for text in [
         "",
@@ -345,8 +385,11 @@ fn settings_are_parsed_whole() {
         &nested(FILTER_TERMS_MAX + 1),
         &long(FILTER_BYTES_MAX + 1),
     ] {
-        assert_eq!(Filter::parse(text), None, "{text}");
+        assert_eq!(Filter::parse(text).ok(), None, "{text}");
     }
+    let spaced = Filter::parse("\n( &\r\n\t(cn=a b) (! ( c=d ) )\n)\n").unwrap();
+    assert_eq!(spaced.as_str(), "(&(cn=a b)(!(c=d )))");
+    assert_eq!(Filter::parse("(&(a=b)(c = d))").unwrap_err(), "the term (c = d) is not valid");
     assert_eq!(["objectGUID", "", "a=b", "1a"].map(is_attribute), [true, false, false, false]);
 }
 

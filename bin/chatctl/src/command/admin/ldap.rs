@@ -13,8 +13,13 @@ pub(crate) struct LdapArgs {
 pub(super) async fn run(app: &App, args: &LdapArgs) -> Result<(), ClientError> {
     let check = app.client()?.check_ldap(Some(&args.name)).await?;
     check.person.iter().try_for_each(|person| {
-        let verdict = if person.admitted { "can sign in" } else { "cannot sign in" };
-        let text = format!("{} {verdict}: {}", args.name, person.reason);
+        let (name, reason) = (&args.name, &person.reason);
+        // Only a bind with the person's password would show more.
+        let text = if person.admitted {
+            format!("{name}: {reason}; the directory can still refuse a locked account or an expired password")
+        } else {
+            format!("{name} cannot sign in: {reason}")
+        };
         app.output.item(person, &visible_line(&text))
     })
 }

@@ -73,11 +73,11 @@ pub(super) fn check(
         let problem = format!("{} entries are listed", servers.len());
         return Err(source.at(&raw.urls, "ldap.urls", problem, &url));
     }
-    let filter = Filter::parse(raw.filter.get_ref()).ok_or_else(|| {
+    let filter = Filter::parse(raw.filter.get_ref()).map_err(|problem| {
         let allowed = format!(
             "an LDAP filter such as \"(objectClass=person)\", of at most {FILTER_BYTES_MAX} bytes and {FILTER_TERMS_MAX} terms"
         );
-        source.at(&raw.filter, "ldap.filter", "is not valid", &allowed)
+        source.at(&raw.filter, "ldap.filter", problem, &allowed)
     })?;
     let dn = format!("a distinguished name of 1 to {DN_BYTES_MAX} bytes");
     let line = format!("one line of 1 to {} bytes", sso::LABEL_BYTES_MAX);

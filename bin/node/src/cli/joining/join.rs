@@ -124,7 +124,8 @@ pub(super) fn read_token_lines(
     loop {
         let start = text.len();
         let read = input.read_until(b'\n', &mut text);
-        let count = read.map_err(|source| NodeError::System { action: "read the token", source })?;
+        let count =
+            read.map_err(|source| NodeError::System { action: "read the token", source })?;
         let token =
             (!text.trim_ascii().is_empty()).then(|| Token::parse(&String::from_utf8_lossy(&text)));
         let is_last = input.buffer().is_empty();

@@ -216,7 +216,9 @@ mod tests {
     fn only_a_2xx_status_or_a_missing_listener_accepts_an_event() {
         let accepted = [response(200), response(204), Outcome::Unhandled];
         let retried = [302, 308, 400, 404, 429, 502].map(|it| (response(it), Verdict::Pending));
-        for (outcome, verdict) in accepted.map(|it| (it, Verdict::Accepted)).into_iter().chain(retried) {
+        for (outcome, verdict) in
+            accepted.map(|it| (it, Verdict::Accepted)).into_iter().chain(retried)
+        {
             let (mut queue, now) = (Queue::default(), Instant::now());
             queue.push(event(1, 1), now);
             assert_eq!(post(&mut queue, &outcome, now), (None, verdict), "{outcome:?}");

@@ -254,7 +254,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url =
             |path| format!("http://{}/{path}", listener.local_addr().unwrap()).parse().unwrap();
-        let receiver = Receiver::new(url("events"), url("commands"), url("actions"), "s", None).unwrap();
+        let receiver =
+            Receiver::new(url("events"), url("commands"), url("actions"), "s", None).unwrap();
         let attempt = Attempt { request: example(kind, "1", &json!({"a": "b"})).into(), retry };
         let app = async {
             let (mut tcp, mut request) = (listener.accept().await.unwrap().0, String::new());

@@ -21,6 +21,7 @@ use tokio::{
 
 use super::{Admission, Backend, Finished, SingleSignOn, SsoPurpose, names, sso_unavailable};
 use crate::{
+    clock::utc::rfc3339_seconds,
     config,
     service::{
         Caller, Kind, RequestContext, Service, ServiceError, admission::rate_limit::FixedWindows,
@@ -48,7 +49,7 @@ impl DirectoryClient {
         )))
     }
 
-    /// Checks that the entry with this id still matches the filter.
+    /// Checks that the entry with this id still matches the filter, and has not expired.
     pub(super) async fn recheck(&self, service: &Service, id: &[u8]) -> Verdict {
         let Ok(id) = hex::decode(id) else {
             return Verdict::Failed("the account is linked to another provider".to_owned());
@@ -61,7 +62,7 @@ impl DirectoryClient {
                 Verdict::Accepted
             }
             Ok(Lookup::Incomplete) => Verdict::Accepted,
-            Ok(Lookup::Missing) => Verdict::NoEntry,
+            Ok(Lookup::Missing | Lookup::Expired { .. }) => Verdict::NoEntry,
             Ok(Lookup::Ambiguous) => {
                 Verdict::Failed("several entries have the same ldap.id_attribute".to_owned())
             }
@@ -87,12 +88,16 @@ impl DirectoryClient {
                 FAILED_BINDS_PERIOD.as_secs() / 60
             ),
             Lookup::One(entry) => return Ok(Ok(entry)),
-            Lookup::Ambiguous => format!("several entries have this {login_attribute}"),
+            Lookup::Expired { at_s } => {
+                let time = at_s.try_into().ok().and_then(rfc3339_seconds).unwrap_or_default();
+                format!("the account expired at {time}; change its accountExpires in the directory")
+            }
+            Lookup::Ambiguous => format!("several entries have this {login_attribute} or address"),
             Lookup::Incomplete => {
                 format!("ldap.bind_dn cannot read {login_attribute} and exactly one {id_attribute}")
             }
             Lookup::Missing if self.directory.find_unfiltered(name).await? == Lookup::Missing => {
-                format!("no entry under ldap.base_dn has this {login_attribute}")
+                format!("no entry under ldap.base_dn has this {login_attribute} or address")
             }
             Lookup::Missing => "the entry does not match ldap.filter".to_owned(),
         }))
