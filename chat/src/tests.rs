@@ -31,6 +31,7 @@ mod kit;
 mod limits;
 mod link_previews;
 mod notices;
+mod notifications;
 mod offboarding;
 mod offsite;
 mod packed_messages;

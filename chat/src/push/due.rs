@@ -1,4 +1,5 @@
-//! The queries from which a leader derives notifications. The rules are those of the web client's `notices.js`.
+//! The queries from which a leader derives notifications. They find by indexes what [`crate::notifications::reason`]
+//! decides for one message.
 
 use alloc::{format, string::String};
 use core::{iter, ops::Bound};
@@ -35,6 +36,14 @@ impl NotifyLevel {
             "none" => Some(Self::None),
             _ => None,
         }
+    }
+
+    /// Chooses a conversation's level from the preferences `notify:ID` and `notify`. An invalid value counts as not
+    /// set. `is_direct` includes group DMs.
+    #[must_use]
+    pub fn choose(own: Option<&str>, default: Option<&str>, is_direct: bool) -> Self {
+        let usual = if is_direct { Some(Self::All) } else { default.and_then(Self::parse) };
+        own.and_then(Self::parse).or(usual).unwrap_or(Self::Mentions)
     }
 }
 
@@ -140,16 +149,14 @@ impl State {
         self.preferences.get(&(account, key)).map(String::as_str)
     }
 
-    /// An account's level for a conversation. An invalid value counts as not set.
+    /// An account's level for a conversation.
     ///
     /// A default of `none` does not mute: the unread and mention counts look only at `notify:ID`.
     #[must_use]
     pub fn notify_level(&self, account: AccountId, id: ConversationId) -> NotifyLevel {
-        let level = |key| self.preference(account, key).and_then(NotifyLevel::parse);
-        level(format!("notify:{id}"))
-            .or_else(|| self.is_direct_or_group(id).then_some(NotifyLevel::All))
-            .or_else(|| level(DEFAULT_LEVEL_PREFERENCE.into()))
-            .unwrap_or(NotifyLevel::Mentions)
+        let own = self.preference(account, format!("notify:{id}"));
+        let default = self.preference(account, DEFAULT_LEVEL_PREFERENCE.into());
+        NotifyLevel::choose(own, default, self.is_direct_or_group(id))
     }
 
     /// The newest message of `span` that notifies an active member at `level`: it is unread, by someone else, and

@@ -1,4 +1,4 @@
-//! Threads, follows and mentions in one channel, compared with a naive model that scans every message.
+//! Threads, follows, mentions and notifications in one channel, compared with a naive model that scans every message.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,6 +10,9 @@ use proptest::prelude::*;
 use crate::{
     Action, MessageAction, MessageId, Posting, ThreadFilter, Window,
     limits::{LEVEL_9, LEVEL_14, LEVEL_18, PAGE_MAX, REPLIERS_MAX},
+    mentions::HERE,
+    notifications::{Facts, reason},
+    push::due::{IndexRange, NotifyLevel},
     tests::{
         access_kit::{assert_round_trip, leave, message_id, must},
         kit::{World, join, target},
@@ -42,6 +45,8 @@ struct Message {
     /// Includes thread participants.
     mentions: BTreeSet<Person>,
     everyone: bool,
+    /// Everyone is mentioned by `@here`.
+    here: bool,
     deleted: bool,
 }
 
@@ -179,7 +184,9 @@ impl Model {
     ) {
         let thread_only = reply_to.is_some_and(|(_, thread_only)| thread_only);
         let (parent, root) = reply_to.map(|(number, _)| self.select(number)).unzip();
-        let posting = Posting { everyone, ..posting(world, parent, named.as_slice()) };
+        let mut posting = Posting { everyone, ..posting(world, parent, named.as_slice()) };
+        let here = everyone && world.state.level >= LEVEL_14 && self.last_seq().is_multiple_of(2);
+        posting.mentions.extend(here.then_some(HERE));
         let action = if thread_only {
             MessageAction::PostInThread { posting, files: Vec::new() }
         } else {
@@ -214,6 +221,7 @@ impl Model {
             thread_only,
             mentions,
             everyone,
+            here: here && everyone,
             deleted: false,
         });
     }
@@ -293,6 +301,52 @@ impl Model {
         assert!(listed.iter().map(|it| (it.message.id, it.unread)).eq(expected));
     }
 
+    /// The facts of a message. The one at `also` has a keyword or, if it has `@here`, finds the reader online.
+    fn facts(&self, reader: Person, message: &Message, level: NotifyLevel, also: u64) -> Facts {
+        let follow = message.root.and_then(|root| self.follows.get(&(reader, root)));
+        let marker =
+            follow.filter(|_| message.thread_only).unwrap_or_else(|| &self.members[reader]);
+        let is_named = message.author != reader && message.mentions.contains(reader);
+        let is_here = message.here && !is_named;
+        Facts {
+            level,
+            is_own: message.author == reader,
+            is_deleted: message.deleted || self.hidden.contains(&(reader, message.seq)),
+            is_read: message.seq <= *marker,
+            is_thread_only: message.thread_only,
+            is_following: follow.is_some(),
+            is_mentioned: is_named || (message.everyone && !is_here),
+            has_keyword: message.seq == also && !is_here,
+            is_here_while_online: message.seq == also && is_here,
+        }
+    }
+
+    /// Compares the indexed query with the rule, for spans that begin at `from` and end at every later message.
+    fn check_notifications(&self, world: &World, reader: Person, from: u64, also: u64) {
+        let (state, account) = (&world.state, world.id(reader));
+        let id = state.resolve(account, &target("#ops")).unwrap().unwrap();
+        let after = self.select(from).0.0 - 1;
+        for level in [NotifyLevel::All, NotifyLevel::Mentions, NotifyLevel::None] {
+            let mut expected = None;
+            for message in self.messages.iter().filter(|it| it.id.0 > after) {
+                let facts = self.facts(reader, message, level, also);
+                expected = reason(facts).map(|_| message.id).or(expected);
+                let span = state.span(id, IndexRange { after, upto: message.id.0 }).unwrap();
+                let found = state.newest_to_notify(account, &span, level, Some(also));
+                assert_eq!(found.map(|it| it.id), expected, "{reader}: {message:?} {facts:?}");
+
+                let meta = state.message_at(account, id, message.seq).unwrap();
+                let stored =
+                    state.notify_facts(account, &meta, facts.has_keyword, message.seq == also);
+                assert_eq!(
+                    reason(Facts { level, ..stored.unwrap() }),
+                    reason(facts),
+                    "{message:?}"
+                );
+            }
+        }
+    }
+
     fn check_follows(&self, world: &World, reader: Person) {
         let mut expected = Vec::new();
         for (&(_, root), &marker) in self.follows.iter().filter(|(key, _)| key.0 == reader) {
@@ -344,6 +398,7 @@ proptest! {
             }
             for (reader, marker) in &model.members {
                 model.check_mentions(&world, reader, *marker);
+                model.check_notifications(&world, reader, pages[0].0, pages[1].0 % model.last_seq() + 1);
             }
             for reader in PEOPLE {
                 model.check_follows(&world, reader);
