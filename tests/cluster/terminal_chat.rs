@@ -193,3 +193,34 @@ async fn other_exits_restore_the_terminal(command: &Command) {
     chat.wait_for("-- not sent: last words").await;
     chat.wait_for("log in again").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chat_follows_the_rules_of_the_web_client() {
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
+    let (bob, home) = (cluster.client(&[1]), tempfile::tempdir().unwrap());
+    bob.register("bob", PASSWORD, None).await.unwrap();
+    bob.join("general").await.unwrap();
+    let root = bob.send(&to_general("a question")).await.unwrap().id;
+    let run = |arguments: &[&str]| {
+        let output = chatctl_of(home.path(), &cluster, &[1]).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    run(&["login", "owner"]);
+    let chat = TerminalChat::start(&chatctl_of(home.path(), &cluster, &[1])).await;
+    chat.press(&format!("/react {root} :tada:\r/reply {root} an answer\r/poll a | b\r/go @bob\r"));
+    chat.wait_for_prompt("@bob> ").await;
+    assert_eq!(chat.count("/poll works only in the web client"), 1);
+    assert_eq!(owner.message(root).await.unwrap().reactions["🎉"], ["owner"]);
+
+    bob.send(&to_general("not for the owner")).await.unwrap();
+    let reply = Outgoing { reply_to: Some(root), ..to_general("thanks") };
+    bob.send_thread_only(&reply, &[]).await.unwrap();
+    chat.wait_for("-- bob replied in a thread in #general: thanks").await;
+    run(&["account", "keywords", "outage"]);
+    bob.send(&to_general("Outage!")).await.unwrap();
+    chat.wait_for("-- bob used one of your keywords in #general: Outage!").await;
+    run(&["account", "notify", "#general", "all"]);
+    bob.send(&to_general("anything")).await.unwrap();
+    chat.wait_for("-- bob in #general: anything").await;
+    assert_eq!(chat.count("not for the owner"), 0);
+}

@@ -117,6 +117,8 @@ views! {
         leader: Option<u64>,
         key: String,
         value: String,
+        following: Option<bool>,
+        read_upto: u64,
     }
     ScheduledFields of "ScheduledItem" {
         every: Option<String>,

@@ -14,6 +14,7 @@ mod prompt;
 mod queue;
 mod state;
 mod terminal;
+mod threads;
 mod transcript;
 
 use std::{
@@ -86,7 +87,9 @@ pub(super) async fn run(app: &App, args: ChatArgs) -> Result<(), ClientError> {
 }
 
 async fn interact(app: &App, first: Option<Recipients>) -> Result<(), ClientError> {
-    let (client, me) = (app.client()?, app.username().await?);
+    let client = app.client()?;
+    // The stored session has the name at the time of the login.
+    let me = client.me().await?.name;
     // The subscription starts before any history is read, so that no message falls between them.
     let mut follow = client.follow(None).with_cluster_status();
     follow.next().await?;

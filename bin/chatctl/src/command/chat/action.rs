@@ -21,6 +21,16 @@ pub(super) const COMMANDS: [(&str, &str, &str); 13] = [
     ("quit", "", "quit once all lines are sent"),
 ];
 
+/// The web client's other built-in commands, each with the way to do the same without it.
+const WEB_CLIENT_COMMANDS: [(&str, &str); 6] = [
+    ("dm", "here, type /go @user"),
+    ("invite", "in a shell, run: chatctl channel invite CHANNEL USER"),
+    ("poll", "here, vote with /react ID EMOJI"),
+    ("remind", "in a shell, run: chatctl remind TEXT --in 10m"),
+    ("status", "in a shell, run: chatctl account status TEXT"),
+    ("topic", "in a shell, run: chatctl channel topic CHANNEL TEXT"),
+];
+
 const KEYS: &str = "\
 Other commands go to your team's bots. A leading space sends one as text.
 Tab completes names, Up recalls earlier lines, and Alt-Enter adds a line.
@@ -68,6 +78,11 @@ impl LineAction {
 pub(super) fn help() -> impl Iterator<Item = String> {
     let row = |(name, arguments, about)| format!("{:<20}{about}", format!("/{name} {arguments}"));
     COMMANDS.into_iter().map(row).chain(KEYS.lines().map(str::to_owned))
+}
+
+/// The alternative to a command that only the web client has.
+pub(super) fn web_client_alternative(name: &str) -> Option<&'static str> {
+    WEB_CLIENT_COMMANDS.into_iter().find(|(known, _)| *known == name).map(|(_, hint)| hint)
 }
 
 /// As in the web client, a command is a slash and a name that a space or the end follows.
@@ -153,6 +168,17 @@ mod tests {
         ] {
             assert_eq!(format!("{:?}", parse(line).unwrap()), parsed);
         }
+    }
+
+    #[test]
+    fn every_command_of_the_web_client_works_or_has_an_alternative() {
+        let source = include_str!("../../../../node/assets/view/built_in_commands.js");
+        let names =
+            source.lines().filter_map(|it| Some(it.strip_prefix("  ['")?.split_once('\'')?.0));
+        let mut missing =
+            Vec::from_iter(names.filter(|it| COMMANDS.iter().all(|(own, ..)| own != it)));
+        missing.sort_unstable();
+        assert_eq!(missing, WEB_CLIENT_COMMANDS.map(|(name, _)| name));
     }
 
     #[test]

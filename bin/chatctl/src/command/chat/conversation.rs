@@ -17,7 +17,7 @@ pub(super) struct OpenConversation {
     /// The channel as last seen; `None` for a DM.
     pub(super) channel: Option<Channel>,
     /// The id, if it is one of the user's conversations.
-    id: Option<String>,
+    pub(super) id: Option<String>,
     /// The sequence numbers that have been shown without a gap.
     pub(super) shown: Range<u64>,
     has_older: bool,

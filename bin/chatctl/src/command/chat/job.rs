@@ -10,10 +10,12 @@ use super::{
     conversation::{RECENT, SHOWN_MAX},
     directory::Directory,
     names::Names,
+    threads::FollowedThreads,
 };
 use crate::{
     Channel, Client, ClientError, CommandReply, History, HistoryQuery, Message, Outgoing, Target,
-    app::App, command::group_dm::Recipients,
+    app::App,
+    command::{group_dm::Recipients, reactions::set_reaction},
 };
 
 /// The pause before a message is sent again, and the time between two read markers.
@@ -26,6 +28,7 @@ pub(super) enum Job {
     MarkRead(Target, u64),
     LoadDirectory,
     LoadNames,
+    LoadThreads,
 }
 
 #[derive(Debug)]
@@ -44,6 +47,7 @@ pub(super) enum JobResult {
     MarkedRead(Target, u64, Result<(), ClientError>),
     Directory(Result<Directory, ClientError>),
     Names(Names),
+    Threads(Result<FollowedThreads, ClientError>),
 }
 
 pub(super) enum LineResult {
@@ -78,6 +82,7 @@ pub(super) async fn run(app: &App, job: Job) -> JobResult {
         }
         Job::LoadDirectory => JobResult::Directory(Box::pin(Directory::load(client)).await),
         Job::LoadNames => JobResult::Names(Box::pin(Names::load(client)).await),
+        Job::LoadThreads => JobResult::Threads(Box::pin(FollowedThreads::load(client)).await),
     }
 }
 
@@ -128,7 +133,7 @@ async fn run_line(app: &App, job: LineJob) -> Result<LineResult, ClientError> {
         LineAction::Thread(id) => thread(client, id).await.map(LineResult::Thread),
         LineAction::Edit(id, text) => client.edit(id, &text).await.map(changed),
         LineAction::Delete(id) => client.delete(id).await.map(changed),
-        LineAction::React(id, emoji) => client.react(id, &emoji, true).await.map(changed),
+        LineAction::React(id, emoji) => set_reaction(client, id, &emoji, true).await.map(changed),
         LineAction::TeamCommand { name, text } => {
             client.run_slash_command(&name, &to?, &text).await.map(LineResult::TeamCommand)
         }
@@ -144,6 +149,9 @@ pub(super) async fn open(app: &App, to: &Recipients) -> Result<Opened, ClientErr
     // The list is read second, so that it has a read marker for every message of the page.
     let page = client.history(&target, NEWEST).await?;
     let directory = Box::pin(Directory::load(client)).await?;
+    // A former username opens the DM too, but events carry the current one.
+    let current = page.items.last().filter(|_| channel.is_none());
+    let target = current.and_then(|it| it.conversation.parse().ok()).unwrap_or(target);
     Ok(Opened { target, channel, directory, page })
 }
 

@@ -1,6 +1,9 @@
 //! Decodes a terminal's input into keystrokes. A bracketed paste is one keystroke, so nothing in it acts as a key.
 
-use std::mem;
+use std::{
+    mem,
+    time::{Duration, Instant},
+};
 
 use anstyle_parse::{Params, Parser, Perform};
 use tui_input::InputRequest;
@@ -10,6 +13,8 @@ use super::editor::DRAFT_BYTES_MAX;
 const ESCAPE: u8 = 0x1b;
 const DELETE: u8 = 0x7f;
 const CTRL_C: u8 = 0x03;
+/// A terminal sends the bytes of one key together. After this pause, an escape was the Esc key.
+const ESCAPE_TIMEOUT: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Keystroke {
@@ -32,6 +37,8 @@ pub(super) enum Keystroke {
 pub(super) struct KeyDecoder {
     parser: Parser,
     follows_escape: bool,
+    /// The time of the last read, unless that may have ended within a character.
+    last_read: Option<Instant>,
     decoded: Decoded,
 }
 
@@ -42,11 +49,13 @@ struct Decoded {
 }
 
 impl KeyDecoder {
-    pub(super) fn decode(&mut self, bytes: &[u8]) -> Vec<Keystroke> {
-        // A typed Ctrl-C works even if the end of a paste was lost.
-        if bytes == [CTRL_C] {
+    pub(super) fn decode(&mut self, bytes: &[u8], read_at: Instant) -> Vec<Keystroke> {
+        let has_paused = self.last_read.is_some_and(|last| read_at - last >= ESCAPE_TIMEOUT);
+        // A typed Ctrl-C works even if the end of a paste was lost. A pause ends any other unfinished sequence.
+        if bytes == [CTRL_C] || (has_paused && self.decoded.paste.is_none()) {
             *self = Self::default();
         }
+        self.last_read = bytes.last().is_some_and(u8::is_ascii).then_some(read_at);
         for &byte in bytes {
             // The parser is made for output, where an escape can also start a string that swallows all later keys.
             let follows_escape = mem::replace(&mut self.follows_escape, byte == ESCAPE);
@@ -169,17 +178,42 @@ mod tests {
         for at in 0..input.len() {
             let (mut decoder, (first, second)) =
                 (KeyDecoder::default(), input.as_bytes().split_at(at));
-            assert_eq!([decoder.decode(first), decoder.decode(second)].concat(), keys, "{at}");
+            let now = Instant::now();
+            assert_eq!(
+                [decoder.decode(first, now), decoder.decode(second, now)].concat(),
+                keys,
+                "{at}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_pause_ends_an_escape_but_neither_a_character_nor_a_paste() {
+        let cases: [(&[u8], &[u8], Keystroke); 6] = [
+            (b"\x1b", b"b", insert('b')),
+            (b"\x1b", b"\r", Keystroke::Enter),
+            (b"\x1b", b"O", insert('O')),
+            (b"\x1b[", b"A", insert('A')),
+            (b"\xc3", b"\xa4", insert('ä')),
+            (b"\x1b[200~a\x1b", b"[201~", Keystroke::Paste("a".to_owned())),
+        ];
+        for (first, second, key) in cases {
+            let (mut decoder, now) = (KeyDecoder::default(), Instant::now());
+            assert_eq!(decoder.decode(first, now), []);
+            assert_eq!(decoder.decode(second, now + ESCAPE_TIMEOUT), [key]);
         }
     }
 
     #[test]
     fn a_paste_is_limited_and_always_ends() {
-        let mut decoder = KeyDecoder::default();
+        let (mut decoder, now) = (KeyDecoder::default(), Instant::now());
         let endless = [b"\x1b[200~", &[b'x'; 2 * DRAFT_BYTES_MAX][..], b"\xe6\x1b[201~"].concat();
-        assert_eq!(decoder.decode(&endless), [Keystroke::Paste("x".repeat(DRAFT_BYTES_MAX + 1))]);
-        assert_eq!(decoder.decode(b"\x1b[200~a\x03\r"), []);
-        assert_eq!(decoder.decode(b"\x03"), [Keystroke::Interrupt]);
-        assert_eq!(decoder.decode(b"a"), [insert('a')]);
+        assert_eq!(
+            decoder.decode(&endless, now),
+            [Keystroke::Paste("x".repeat(DRAFT_BYTES_MAX + 1))]
+        );
+        assert_eq!(decoder.decode(b"\x1b[200~a\x03\r", now), []);
+        assert_eq!(decoder.decode(b"\x03", now), [Keystroke::Interrupt]);
+        assert_eq!(decoder.decode(b"a", now), [insert('a')]);
     }
 }

@@ -24,10 +24,11 @@ use super::{
     names::Names,
     prompt,
     queue::LineQueue,
+    threads::FollowedThreads,
     transcript::Transcript,
 };
 use crate::{
-    ClientError, Finding, Target,
+    ClientError, Finding, Message, Target,
     output::{Output, format_size},
 };
 
@@ -44,6 +45,11 @@ pub(super) struct ChatState {
     directory_load: Load,
     names: Names,
     names_load: Load,
+    /// `None` while they are unknown or may be outdated.
+    threads: Option<FollowedThreads>,
+    threads_load: Load,
+    /// The message that waits for the directory or the threads. Further events wait behind it.
+    held: Option<Message>,
     /// The read markers that are not stored yet.
     markers: BTreeMap<Target, u64>,
     is_marking: bool,
@@ -88,6 +94,9 @@ impl ChatState {
             directory_load: Load::Done,
             names,
             names_load: Load::Wanted,
+            threads: None,
+            threads_load: Load::Done,
+            held: None,
             markers: BTreeMap::new(),
             is_marking: false,
             last_key: now,
@@ -186,9 +195,11 @@ impl ChatState {
             let (action, is_retry) = (line.action.clone(), line.has_failed);
             return Some(Job::Line(LineJob { action, to, shown, request_id, is_retry }));
         }
-        for (load, job) in
-            [(&mut self.directory_load, Job::LoadDirectory), (&mut self.names_load, Job::LoadNames)]
-        {
+        for (load, job) in [
+            (&mut self.directory_load, Job::LoadDirectory),
+            (&mut self.threads_load, Job::LoadThreads),
+            (&mut self.names_load, Job::LoadNames),
+        ] {
             if *load == Load::Wanted {
                 *load = Load::Running;
                 return Some(job);
@@ -202,10 +213,14 @@ impl ChatState {
         Some(Job::MarkRead(of.clone(), *upto))
     }
 
-    /// Events wait while a conversation or the directory loads, because those decide how an event is shown.
+    /// Events wait while a conversation, the directory or the threads load, because those decide how an event is shown.
     pub(super) fn takes_events(&self) -> bool {
         let is_opening = self.queue.running().is_some_and(|it| it.action.opens_conversation());
-        !is_opening && self.directory_load == Load::Done
+        !is_opening && !self.is_loading()
+    }
+
+    fn is_loading(&self) -> bool {
+        self.directory_load != Load::Done || self.threads_load != Load::Done
     }
 
     pub(super) fn has_queued_lines(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::{
     io::{self, Read as _, Write as _},
     thread,
+    time::Instant,
 };
 
 use futures_util::future::select_all;
@@ -40,8 +41,8 @@ pub(super) enum TerminalEvent {
 
 pub(super) struct Terminal {
     original: Termios,
-    /// `None` after the end of the input.
-    reads: Option<mpsc::Receiver<Vec<u8>>>,
+    /// The reads with their times, which a busy event loop must not distort. `None` after the end of the input.
+    reads: Option<mpsc::Receiver<(Vec<u8>, Instant)>>,
     decoder: KeyDecoder,
     resize: Signal,
     quit: Vec<Signal>,
@@ -82,11 +83,11 @@ impl Terminal {
             }
             _signal = quit => return TerminalEvent::Quit,
         };
-        let Some(bytes) = read else {
+        let Some((bytes, read_at)) = read else {
             self.reads = None;
             return TerminalEvent::Quit;
         };
-        let keys = self.decoder.decode(&bytes);
+        let keys = self.decoder.decode(&bytes, read_at);
         if keys.contains(&Keystroke::ClearScreen) {
             self.drawn = None;
             write(CLEAR_SCREEN);
@@ -150,11 +151,12 @@ fn write(text: &str) {
     drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
 }
 
-fn read_keyboard(reads: &mpsc::Sender<Vec<u8>>) {
+fn read_keyboard(reads: &mpsc::Sender<(Vec<u8>, Instant)>) {
     let mut buffer = [0; 4096];
     loop {
         match io::stdin().read(&mut buffer) {
-            Ok(count @ 1..) if reads.blocking_send(buffer[..count].to_vec()).is_ok() => {}
+            Ok(count @ 1..)
+                if reads.blocking_send((buffer[..count].to_vec(), Instant::now())).is_ok() => {}
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Ok(_) | Err(_) => return,
         }

@@ -1,9 +1,11 @@
 //! The response to events: messages and changes in the open conversation, announcements from others, and failovers.
 
+use chat::notifications::{Facts, Reason, reason};
+
 use super::{ChatState, Load};
 use crate::{
     Channel, Event, EventKind, Message, Target,
-    command::inbox::short_text,
+    command::{chat::threads::may_start_following, inbox::short_text},
     fields::{ChannelFields, ConversationFields, FrameFields, ReactionFields},
     output::notes,
 };
@@ -22,7 +24,7 @@ impl ChatState {
         let (frame, user) =
             (FrameFields::from(&event.more), event.user.as_deref().unwrap_or_default());
         match (event.kind, &event.message) {
-            (EventKind::Message, Some(message)) => self.on_message(message),
+            (EventKind::Message, Some(message)) => self.on_message_event(message),
             (EventKind::Edited, Some(message))
                 if self.is_in_view(&message.conversation, message.seq) =>
             {
@@ -57,9 +59,18 @@ impl ChatState {
                 self.transcript
                     .note("some edits and deletions may have been missed, but no new messages");
                 (self.directory_load, self.names_load) = (Load::Wanted, Load::Wanted);
+                self.threads = None;
             }
             (EventKind::Other, _) => {
                 self.directory.set_preference(&frame.key, &frame.value);
+                if let (Some(threads), Some(is_following)) = (&mut self.threads, frame.following) {
+                    threads.set(
+                        &frame.conversation,
+                        frame.seq,
+                        is_following.then_some(frame.read_upto),
+                    );
+                }
+                self.threads.take_if(|it| it.is_overfull());
                 frame.person.into_iter().for_each(|it| self.names.add('@', &it.name));
             }
             _ => {}
@@ -73,6 +84,31 @@ impl ChatState {
     /// Whether a message is in the open conversation, and not newer than the last one shown.
     pub(super) fn is_in_view(&self, label: &str, seq: u64) -> bool {
         self.open.as_ref().is_some_and(|it| it.is(label) && seq < it.shown.end)
+    }
+
+    /// Holds a message back if its conversation or its thread must be looked up first.
+    fn on_message_event(&mut self, message: &Message) {
+        let label = &message.conversation;
+        // The DM is new, or one of its people has a new name. Only the list has its id.
+        if label.starts_with('@') && self.directory.find(label).is_none() {
+            self.directory_load = Load::Wanted;
+        }
+        if self.may_start_following(message) {
+            self.threads.take_if(|it| it.marker(message).is_none());
+        }
+        let may_be_announced = message.author != self.me && !self.is_open(label);
+        if message.thread_only && may_be_announced && self.threads.is_none() {
+            self.threads_load = Load::Wanted;
+        }
+        if self.is_loading() {
+            self.held = Some(message.clone());
+        } else {
+            self.on_message(message);
+        }
+    }
+
+    fn may_start_following(&self, message: &Message) -> bool {
+        may_start_following(message, &self.me, self.directory.is_direct(&message.conversation))
     }
 
     pub(super) fn on_message(&mut self, message: &Message) {
@@ -104,26 +140,43 @@ impl ChatState {
             && message.mentions.iter().any(|it| it == "all")
     }
 
-    /// Announces a message in another conversation. A muted one is announced only for a mention by name.
+    fn facts(&self, message: &Message) -> Facts {
+        let label = &message.conversation;
+        let thread_marker = match &self.threads {
+            Some(threads) => threads.marker(message),
+            // They could not be loaded, and a needless line is better than a missed one.
+            None => self.may_start_following(message).then_some(0),
+        };
+        let marker = self.directory.find(label).map(|it| it.read_upto);
+        let marker = if message.thread_only { thread_marker } else { marker };
+        Facts {
+            level: self.directory.level(label),
+            is_own: message.author == self.me,
+            is_deleted: message.deleted,
+            is_read: marker.is_some_and(|upto| message.seq <= upto),
+            is_thread_only: message.thread_only,
+            is_following: thread_marker.is_some(),
+            // This includes `@here`, because a connected terminal is online.
+            is_mentioned: self.is_named(message) || self.mentions_everyone(message),
+            has_keyword: self.directory.has_keyword(message.text.as_deref().unwrap_or_default()),
+            is_here_while_online: false,
+        }
+    }
+
+    /// Announces a message in another conversation, if it notifies the user.
     fn announce(&mut self, message: &Message) {
+        let Some(reason) = reason(self.facts(message)) else { return };
         let label = &message.conversation;
         let (author, title) = (self.transcript.output.author(message), self.directory.title(label));
-        let is_muted = self.directory.is_muted(label);
-        let what = if message.author == self.me
-            || message.deleted
-            || (is_muted && !self.is_named(message))
-        {
-            return;
-        } else if label.starts_with('@') {
-            format!("DM from {author}")
-        } else if self.directory.is_direct(label) {
-            format!("DM from {author} in {title}")
-        } else if self.is_named(message) || self.mentions_everyone(message) {
-            format!("{author} mentioned you in {title}")
-        } else if message.thread_author.as_ref() == Some(&self.me) {
-            format!("{author} replied to you in {title}")
-        } else {
-            return;
+        let what = match reason {
+            _ if label.starts_with('@') => format!("DM from {author}"),
+            _ if self.directory.is_direct(label) => format!("DM from {author} in {title}"),
+            Reason::Thread if !self.is_named(message) => {
+                format!("{author} replied in a thread in {title}")
+            }
+            Reason::Thread | Reason::Mention => format!("{author} mentioned you in {title}"),
+            Reason::Keyword => format!("{author} used one of your keywords in {title}"),
+            Reason::Level => format!("{author} in {title}"),
         };
         let text = short_text(message.text.as_deref().unwrap_or_default());
         self.transcript.notice(&format!("{what}: {text}{}", notes(message)));
@@ -132,7 +185,7 @@ impl ChatState {
 
     fn on_member(&mut self, label: &str, user: &str, has_joined: bool) {
         if user == self.me {
-            self.directory_load = Load::Wanted;
+            (self.directory_load, self.threads) = (Load::Wanted, None);
         }
         if !self.is_open(label) {
             return;
@@ -155,6 +208,7 @@ impl ChatState {
         let ChannelFields { member, archived: is_archived, .. } = (&channel.more).into();
         if let Some(former) = self.directory.rename(&id, &label) {
             self.names.remove('#', former.trim_start_matches('#'));
+            self.threads = None;
         }
         // The members of a new channel or group DM get no `member` event.
         if member == Some(true) && self.directory.find(&label).is_none() {

@@ -1,11 +1,13 @@
 //! The response to finished jobs.
 
+use chat::push::due::NotifyLevel;
+
 use super::{ChatState, Load, Phase};
 use crate::{
-    ClientError, Conversation, History, Message,
+    ClientError, Conversation, History, Message, Target,
     command::{
         chat::{
-            action::{AS_TEXT_HINT, LineAction},
+            action::{AS_TEXT_HINT, LineAction, web_client_alternative},
             conversation::OpenConversation,
             directory::Directory,
             job::{JobResult, LineResult, Opened},
@@ -24,7 +26,8 @@ impl ChatState {
         self.show_conversation(opened);
         let is_urgent = |it: &&Conversation| {
             let label = &it.conversation;
-            let is_direct = self.directory.is_direct(label) && !self.directory.is_muted(label);
+            let is_direct =
+                self.directory.is_direct(label) && self.directory.level(label) != NotifyLevel::None;
             let is_open = self.open.as_ref().is_some_and(|open| open.is(label));
             !is_open && (it.mentions > 0 || (is_direct && it.unread > 0))
         };
@@ -69,6 +72,14 @@ impl ChatState {
                 self.names_load = Load::Done;
                 self.names.merge(names);
             }
+            JobResult::Threads(result) => {
+                (self.threads_load, self.threads) = (Load::Done, result.ok());
+            }
+        }
+        if !self.is_loading()
+            && let Some(message) = self.held.take()
+        {
+            self.on_message(&message);
         }
     }
 
@@ -104,6 +115,10 @@ impl ChatState {
     }
 
     fn on_sent(&mut self, message: &Message) {
+        // A DM has no id before its first message, so only this response shows a new username.
+        if self.open.as_ref().is_some_and(|it| it.id.is_none()) {
+            self.rename_open_dm(&message.conversation);
+        }
         // If other messages came first, its event shows it in its place.
         if self.open.as_ref().is_some_and(|it| it.shown.end == message.seq) {
             self.on_message(message);
@@ -139,14 +154,17 @@ impl ChatState {
 
     /// Reports a line that failed, and leaves its text on the screen and in the history.
     fn give_back(&mut self, line: QueuedLine, mut error: ClientError) {
-        if let ClientError::Refused { code, hint, .. } = &mut error {
-            match code.as_str() {
-                "no_such_command" | "not_for_guests"
-                    if matches!(line.action, LineAction::TeamCommand { .. }) =>
-                {
-                    *hint = Some(AS_TEXT_HINT.to_owned());
+        if let ClientError::Refused { code, message, hint, .. } = &mut error {
+            match (code.as_str(), &line.action) {
+                // A team's command replaces a built-in one, so the node was asked first.
+                ("no_such_command" | "not_for_guests", LineAction::TeamCommand { name, .. }) => {
+                    let alternative = web_client_alternative(name);
+                    if alternative.is_some() {
+                        *message = format!("/{name} works only in the web client");
+                    }
+                    *hint = Some(alternative.unwrap_or(AS_TEXT_HINT).to_owned());
                 }
-                "not_a_member" => *hint = Some("/join joins a public channel".to_owned()),
+                ("not_a_member", _) => *hint = Some("/join joins a public channel".to_owned()),
                 _ => {}
             }
         }
@@ -180,10 +198,30 @@ impl ChatState {
                 self.names.add('#', label.trim_start_matches('#'));
             }
         }
+        if let Some(me) = directory.me.as_ref().filter(|it| **it != self.me) {
+            self.transcript.notice(&format!("you are now {me}"));
+            self.me.clone_from(me);
+        }
+        let id = self.open.as_ref().and_then(|it| it.id.as_deref());
+        if let Some(listed) = id.and_then(|id| directory.find_by_id(id)) {
+            self.rename_open_dm(&listed.conversation);
+        }
         if let Some(open) = &mut self.open {
             open.update(directory.find(&open.target.to_string()));
         }
         self.directory = directory;
+    }
+
+    /// Gives the open DM its current label, by which events refer to it.
+    fn rename_open_dm(&mut self, label: &str) {
+        if let Some(OpenConversation { target: Target::User(former), .. }) = &mut self.open
+            && let Ok(Target::User(name)) = label.parse()
+            && name != *former
+        {
+            self.transcript.notice(&format!("@{former} is now @{name}"));
+            self.names.remove('@', former);
+            *former = name;
+        }
     }
 
     fn show_inbox(&mut self, directory: Directory) {

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use chat::limits::FOLLOWS_MAX;
 use serde_json::{Value, from_value, json};
 
 use super::*;
@@ -87,7 +88,7 @@ impl Fixture {
     }
 
     fn press(&mut self, keys: &str) {
-        for key in KeyDecoder::default().decode(keys.as_bytes()) {
+        for key in KeyDecoder::default().decode(keys.as_bytes(), self.now) {
             self.state.on_key(key, self.now);
         }
     }
@@ -338,7 +339,7 @@ fn a_failover_takes_one_line() {
 }
 
 #[test]
-fn direct_messages_and_mentions_from_elsewhere_are_announced() {
+fn messages_from_elsewhere_are_announced_if_they_notify() {
     let mut chat = Fixture::new();
     let group = json!({"id": "3", "name": "g3", "member": true, "people": ["bob", "eve"]});
     chat.event(json!({"type": "channel", "channel": group}));
@@ -346,24 +347,153 @@ fn direct_messages_and_mentions_from_elsewhere_are_announced() {
     chat.state.on_result(JobResult::Directory(Ok(directory(json!([
         {"conversation": "#g3", "id": "3", "people": ["bob", "eve"]},
         {"conversation": "#loud", "id": "2"},
+        {"conversation": "@bob", "id": "4"},
+        {"conversation": "#every", "id": "5"},
+        {"conversation": "#odd", "id": "6"},
+        {"conversation": "#read", "id": "7", "read_upto": 9},
     ])))));
-    chat.event(json!({"type": "preference", "key": "notify:2", "value": "none"}));
+    for (key, value) in [("notify:2", "none"), ("notify:5", "all"), ("notify:6", "loud")] {
+        chat.event(json!({"type": "preference", "key": key, "value": value}));
+    }
     for (conversation, author, more, announced) in [
         ("@bob", "bob", json!({}), Some("DM from bob")),
         ("@bob", "ann", json!({}), None),
         ("#g3", "bob", json!({}), Some("DM from bob in @bob @eve")),
         ("#dev", "bob", json!({"mentions": ["eve"]}), None),
         ("#dev", "bob", json!({"mentions": ["all"]}), Some("bob mentioned you in #dev")),
-        ("#dev", "bob", json!({"thread_author": "ann"}), Some("bob replied to you in #dev")),
+        ("#read", "bob", json!({"mentions": ["ann"]}), None),
+        ("#odd", "bob", json!({}), None),
+        ("#every", "bob", json!({}), Some("bob in #every")),
         ("#loud", "bob", json!({"mentions": ["all"]}), None),
-        ("#loud", "bob", json!({"mentions": ["ann"]}), Some("bob mentioned you in #loud")),
+        ("#loud", "bob", json!({"mentions": ["ann"]}), None),
     ] {
         chat.receive(&with(message(conversation, 9, author, "a\nb"), &more));
         assert_eq!(chat.lines(), Vec::from_iter(announced.map(|it| format!("-- {it}: a b"))));
     }
     assert_eq!(chat.marker(), None);
     chat.press("/go\r");
-    assert_eq!(chat.start().unwrap().to.unwrap().to_string(), "#loud");
+    assert_eq!(chat.start().unwrap().to.unwrap().to_string(), "#every");
+}
+
+#[test]
+fn keywords_and_the_default_level_apply_as_soon_as_they_change() {
+    let mut chat = Fixture::new();
+    for (key, value, announced) in [
+        ("keywords", "tea,db down", Some("bob used one of your keywords in #loud")),
+        ("keywords", "🔥", Some("bob used one of your keywords in #loud")),
+        ("notify", "none", None),
+        ("keywords", "", None),
+        ("notify", "all", Some("bob in #loud")),
+        ("notify", "", None),
+    ] {
+        chat.event(json!({"type": "preference", "key": key, "value": value}));
+        chat.receive(&message("#loud", 9, "bob", "**DB** down :fire:"));
+        let expected = announced.map(|it| format!("-- {it}: **DB** down :fire:"));
+        assert_eq!(chat.lines(), Vec::from_iter(expected), "{key} {value}");
+    }
+}
+
+/// A thread-only reply in `#loud`, to the message at `root`.
+fn reply(root: u64, author: &str, root_author: &str) -> Value {
+    let more = json!({"thread": root, "thread_only": true, "thread_author": root_author});
+    with(message("#loud", 9, author, "re"), &more)
+}
+
+/// Finishes a load of the followed threads, for which events must be waiting.
+fn load_threads(chat: &mut Fixture, roots: &[u64]) {
+    assert!(!chat.state.takes_events() && chat.lines().is_empty());
+    let mut threads = FollowedThreads::default();
+    roots.iter().for_each(|root| threads.set("#loud", *root, Some(*root)));
+    chat.state.on_result(JobResult::Threads(Ok(threads)));
+}
+
+fn follow_frame(root: u64, following: bool) -> Value {
+    json!({"type": "thread", "conversation": "#loud", "seq": root, "following": following, "read_upto": root})
+}
+
+#[test]
+fn replies_are_announced_exactly_in_followed_threads() {
+    const ANNOUNCED: &str = "-- bob replied in a thread in #loud: re";
+    let mut chat = Fixture::new();
+    chat.receive(&reply(1, "bob", "eve"));
+    load_threads(&mut chat, &[]);
+    chat.receive(&reply(1, "bob", "eve"));
+    // Her own reply makes Ann follow.
+    chat.receive(&reply(1, "ann", "eve"));
+    chat.receive(&reply(1, "bob", "eve"));
+    load_threads(&mut chat, &[1]);
+    chat.event(follow_frame(2, true));
+    chat.receive(&reply(2, "bob", "ann"));
+    assert_eq!(chat.lines(), [ANNOUNCED; 2]);
+
+    chat.event(follow_frame(2, false));
+    chat.receive(&reply(2, "bob", "ann"));
+    load_threads(&mut chat, &[1]);
+    assert!(chat.lines().is_empty());
+    chat.receive(&reply(3, "bob", "ann"));
+    chat.state.on_result(JobResult::Threads(Err(unavailable())));
+    assert_eq!(chat.lines(), [ANNOUNCED]);
+}
+
+#[test]
+fn the_followed_threads_are_dropped_beyond_their_limit() {
+    let mut chat = Fixture::new();
+    chat.state.threads = Some(FollowedThreads::default());
+    (1..).take(FOLLOWS_MAX).for_each(|root| chat.event(follow_frame(root, true)));
+    assert!(chat.state.threads.is_some());
+    chat.event(follow_frame(0, true));
+    assert!(chat.state.threads.is_none());
+}
+
+#[test]
+fn a_command_of_the_web_client_names_its_alternative() {
+    let mut chat = Fixture::new();
+    chat.press("/dm @bob hi\r");
+    chat.start();
+    chat.finish(Err(refused(404, "no_such_command")));
+    assert_eq!(chat.lines()[0], "-- error: /dm works only in the web client; here, type /go @user");
+}
+
+/// Ann's chat in her DM with Bob, which has these messages.
+fn in_dm(seqs: RangeInclusive<u64>, conversations: Value) -> Fixture {
+    let mut chat = Fixture::new();
+    let (target, directory) = ("@bob".parse().unwrap(), directory(conversations));
+    chat.state.start_in(Opened { target, channel: None, directory, page: page("@bob", seqs) });
+    chat.lines();
+    chat
+}
+
+#[test]
+fn an_open_dm_survives_the_rename_of_either_side() {
+    let listed = |label: &str| json!([{"conversation": label, "id": "4", "read_upto": 1}]);
+    let mut chat = in_dm(1..=1, listed("@bob"));
+    chat.event(json!({"type": "resync"}));
+    let mut renamed = directory(listed("@rob"));
+    renamed.me = Some("anna".to_owned());
+    chat.state.on_result(JobResult::Directory(Ok(renamed)));
+    chat.receive(&message("@rob", 2, "rob", "one"));
+    chat.receive(&with(message("#loud", 9, "rob", "two"), &json!({"mentions": ["anna"]})));
+    // A message can carry a new name before the `resync` arrives.
+    chat.receive(&message("@robert", 3, "robert", "three"));
+    chat.state.on_result(JobResult::Directory(Ok(directory(listed("@robert")))));
+    assert_eq!(
+        chat.lines()[1..],
+        [
+            "-- you are now anna",
+            "-- @bob is now @rob",
+            "1002 rob: one",
+            "-- rob mentioned you in #loud: two",
+            "-- @rob is now @robert",
+            "1003 robert: three",
+        ]
+    );
+    assert_eq!(chat.prompt(), "@robert> ");
+
+    let mut chat = in_dm(RangeInclusive::new(1, 0), json!([]));
+    chat.press("first\r");
+    chat.start();
+    chat.acknowledge("@rob", 1, "first");
+    assert_eq!(chat.lines(), ["-- @bob is now @rob", "1001 ann: first"]);
 }
 
 #[test]
