@@ -338,3 +338,58 @@ async fn keywords_and_reminders_are_pushed_and_here_skips_absent_people() {
         ["Сбой!", "Reminder", "tea"]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_is_pushed_at_once_and_only_three_times() {
+    require(python_module("http_ece"));
+    let team = Team::start().await;
+    let (owner, mut members) = (&team.owner, Vec::new());
+    for name in ["ann", "muted", "quiet", "last"] {
+        members.push(team.add_member(name, ACCEPT).await);
+    }
+    let settings = json!({"call_url": "https://meet.test/{room}", "push_text": true});
+    owner.ok("PATCH /v1/admin/settings", settings).await;
+    let call = |host: &str| format!("Started a call: https://{host}/{}", "0f".repeat(16));
+    let rings = |device: &str| {
+        Vec::from_iter(
+            team.service.pushes(device).into_iter().filter(|it| it.headers["ttl"] == "45"),
+        )
+    };
+
+    // A foreign link, a channel and a retry ring for nobody.
+    owner.send("@ann", &call("evil.test")).await;
+    team.push("ann", 1).await;
+    owner.ok("POST /v1/channels", json!({"name": "ops"})).await;
+    members[0].ok("POST /v1/channels/ops/join", Value::Null).await;
+    owner.send("#ops", &format!("@ann {}", call("meet.test"))).await;
+    team.push("ann", 2).await;
+    let request = owner.http.post(format!("{}/v1/messages", owner.url)).bearer_auth(&owner.token);
+    let request = request.header("Idempotency-Key", Uuid::now_v7().to_string());
+    let request = request.json(&json!({"to": "@ann", "text": call("meet.test")}));
+    for _ in 0..2 {
+        request.try_clone().unwrap().send().await.unwrap().error_for_status().unwrap();
+    }
+    // The two come from different nodes, so a slow machine may reorder them.
+    let mut both = [team.push("ann", 3).await, team.push("ann", 4).await];
+    both.sort_by_key(|it| it.headers["ttl"] != "45");
+    assert_eq!(both[0].headers["topic"], both[1].headers["topic"]);
+    let [ring, ordinary] = team.decrypt([&both[0], &both[1]]);
+    assert_eq!([&ring["title"], &ring["body"], &ring["tag"]], ["owner", "Incoming call", "@owner"]);
+    assert_eq!(ring["data"], json!({"message": ordinary["data"]["message"], "call": true}));
+    assert_eq!(ordinary["body"], call("meet.test"));
+
+    owner.send("@muted", "hello").await;
+    let direct = members[1].get("/v1/conversations").await["items"][0]["id"].take();
+    let mute = format!("PUT /v1/me/preferences/notify:{}", direct.as_str().unwrap());
+    members[1].ok(&mute, json!({"value": "none"})).await;
+    members[2].ok("PUT /v1/me/preferences/quiet", json!({"value": "00:00-24:00"})).await;
+    let group = owner.ok("POST /v1/groups", json!({"users": ["ann", "muted", "quiet"]})).await;
+    for _ in 0..20 {
+        owner.send(&format!("#{}", group["name"].as_str().unwrap()), &call("meet.test")).await;
+    }
+    // The limit is for each recipient. This call's two pushes follow every earlier call's.
+    owner.send("@last", &call("meet.test")).await;
+    team.push("last", 2).await;
+    eventually("ann's calls are pushed", async || rings("ann").len() >= 3).await;
+    assert_eq!(["ann", "muted", "quiet", "last"].map(|it| rings(it).len()), [3, 0, 0, 1]);
+}

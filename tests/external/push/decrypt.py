@@ -38,8 +38,9 @@ private_key = ec.derive_private_key(number(decode(given["private_key"])), ec.SEC
 payloads = []
 for headers, body in given["pushes"]:
     verify(headers["authorization"], given["public_key"], given["origin"])
-    assert [headers[name] for name in ("content-encoding", "ttl", "urgency")] == ["aes128gcm", "86400", "high"]
     assert re.fullmatch(r"[A-Za-z0-9_-]{1,32}", headers["topic"])
     plain = http_ece.decrypt(bytes(body), private_key=private_key, auth_secret=decode(given["auth"]))
     payloads.append(json.loads(plain))
+    ttl = "45" if "call" in payloads[-1]["notification"]["data"] else "86400"
+    assert [headers[name] for name in ("content-encoding", "ttl", "urgency")] == ["aes128gcm", ttl, "high"]
 json.dump(payloads, sys.stdout)

@@ -22,7 +22,7 @@ pub use self::{
 
 /// Maximum size of a payload before encryption. Push services accept 4,096 bytes after it.
 pub const PAYLOAD_BYTES_MAX: usize = 3 * 1024;
-/// Time for which a push service keeps a push for a device that is offline.
+/// The usual time for which a push service keeps a push for a device that is offline.
 pub const TTL: Duration = Duration::from_hours(24);
 
 /// RFC 8030 allows 32 base64url characters.
@@ -75,7 +75,7 @@ pub struct Notification {
 }
 
 /// Builds the request that delivers a notification. It replaces a push with the same `topic` that the push service
-/// still holds. The service sees only a hash of the topic, which differs between devices.
+/// still holds, for at most `ttl`. The service sees only a hash of the topic, which differs between devices.
 ///
 /// # Errors
 /// The notification is too large, or the cryptography failed.
@@ -83,6 +83,7 @@ pub fn request(
     to: &Subscription,
     notification: &Notification,
     topic: u64,
+    ttl: Duration,
     signer: &Signer,
     now_s: u64,
 ) -> Result<Request<Vec<u8>>, PushError> {
@@ -101,7 +102,7 @@ pub fn request(
         .header(header::AUTHORIZATION, signer.authorization(&to.origin(), now_s)?)
         .header(header::CONTENT_ENCODING, "aes128gcm")
         .header(header::CONTENT_TYPE, "application/octet-stream")
-        .header("ttl", TTL.as_secs())
+        .header("ttl", ttl.as_secs())
         .header("urgency", "high")
         .header("topic", BASE64_URL_SAFE_NO_PAD.encode(&topic.finalize()[..TOPIC_BYTES]))
         .body(body)

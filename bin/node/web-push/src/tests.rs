@@ -82,7 +82,7 @@ fn tokens_are_cached_within_limits() {
 #[test]
 fn the_largest_payload_fits_a_push_service() {
     let (to, signer) = (subscription(ENDPOINT), signer());
-    let send = |body: &str, topic| request(&to, &notification(body), topic, &signer, NOW_S);
+    let send = |body: &str, topic| request(&to, &notification(body), topic, TTL, &signer, NOW_S);
     let empty = send("", 1).unwrap();
     let key = SecretKey::from_slice(&decode(PRIVATE)).unwrap();
     let plain = web_push_native::decrypt(empty.body().clone(), &key, &to.auth.into()).unwrap();

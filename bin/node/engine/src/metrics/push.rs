@@ -8,7 +8,7 @@ use prometheus_client::{
 
 use super::{IntGauge, count, gauge};
 
-/// The metrics of the push worker, which change only on the leader.
+/// The metrics of push notifications. Apart from attempts for calls, they change only on the leader.
 #[derive(Clone, Debug)]
 pub(crate) struct PushMetrics {
     attempts: Family<[(&'static str, &'static str); 1], Counter>,

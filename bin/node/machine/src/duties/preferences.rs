@@ -9,12 +9,8 @@ const DAYS: [&str; 7] = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"];
 
 /// Whether the account has paused its notifications, or is in its quiet hours. A day's own hours replace the daily
 /// ones from midnight to midnight.
-pub(crate) fn is_quiet(
-    state: &State,
-    account: AccountId,
-    now_us: u64,
-    utc_offset_minutes: i16,
-) -> bool {
+#[must_use]
+pub fn is_quiet(state: &State, account: AccountId, now_us: u64, utc_offset_minutes: i16) -> bool {
     let change = |offset| state.preference(account, format!("clock-change:{offset}"));
     let utc_offset_minutes = current_offset(utc_offset_minutes, now_us, change);
     let day = local_minutes(now_us, utc_offset_minutes).div_euclid(MINUTES_PER_DAY).rem_euclid(7);

@@ -202,7 +202,10 @@ impl RequestContext {
             Some((meta, is_first.then(message).flatten()))
         });
         let message = match found {
-            Some((_, Some(message))) => Some(message),
+            Some((meta, Some(message))) => {
+                self.service.push_if_call(&meta, command.text().unwrap_or_default());
+                Some(message)
+            }
             Some((meta, None)) => Box::pin(self.messages(author, &[meta])).await?.pop(),
             None => None,
         };

@@ -1,10 +1,12 @@
-//! Web Push: the VAPID key, the devices of an account, and test notifications. `workers/push.rs` sends the real ones.
+//! Web Push: the VAPID key, the devices of an account, test notifications and incoming calls. `workers/push.rs`
+//! sends all other notifications.
 //!
 //! Invariants:
 //! - Endpoints and keys are stored only sealed. No response, log line or error contains more than an endpoint's host.
 //! - A node sends only to the hosts that its configuration lists.
 
 mod admission;
+mod calls;
 pub(crate) mod notification;
 pub(crate) mod send;
 
@@ -20,7 +22,7 @@ use machine::duties::push::Outcome;
 use web_push::{KeyPair, Signer};
 
 pub use self::send::{PushClient, PushResponse};
-use self::{admission::TestLimit, notification::Language};
+use self::{admission::TestLimit, calls::CallLimit, notification::Language};
 use crate::{
     genesis::token_hash,
     seal::{Purpose, SealError},
@@ -31,7 +33,8 @@ use crate::{
 };
 
 /// The most requests to push services that a node makes at a time.
-pub const REQUESTS_MAX: usize = machine::duties::push::IN_FLIGHT_MAX + admission::RUNNING_MAX;
+pub const REQUESTS_MAX: usize =
+    machine::duties::push::IN_FLIGHT_MAX + admission::RUNNING_MAX + calls::RUNNING_MAX;
 
 /// The topic of test notifications. No conversation has this id.
 const TEST_TOPIC: u64 = 0;
@@ -43,6 +46,7 @@ pub(crate) struct PushShared {
     /// The signer, with the public key that it belongs to.
     signer: Mutex<Option<(Vec<u8>, Arc<Signer>)>>,
     tests: TestLimit,
+    calls: CallLimit,
 }
 
 /// The team's push settings.
@@ -233,7 +237,9 @@ impl RequestContext {
         let _permit = service.shared.push.tests.admit(caller.account)?;
         let receiver = service.open_receiver(caller.account, &subscription.target.sealed)?;
         let notification = notification::test(&service.address(), receiver.language);
-        let attempt = service.send_push(&receiver.subscription, &notification, TEST_TOPIC).await?;
+        let attempt = service
+            .send_push(&receiver.subscription, &notification, TEST_TOPIC, web_push::TTL)
+            .await?;
         if attempt.outcome == Outcome::Gone {
             service.report_pushed(Pushed { upto: 0, gone: vec![(caller.account, id)] }).await;
         }

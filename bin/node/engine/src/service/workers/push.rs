@@ -96,7 +96,7 @@ impl Service {
                 content.body = text;
             }
         }
-        self.send_push(&receiver.subscription, &content, topic.0).await
+        self.send_push(&receiver.subscription, &content, topic.0, web_push::TTL).await
     }
 
     async fn summary(

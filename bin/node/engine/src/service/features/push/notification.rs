@@ -67,6 +67,25 @@ pub(crate) fn of_message(
     })
 }
 
+/// Like [`of_message`], for a call. It never has the link, which admits anyone to the room.
+pub(crate) fn of_call(
+    state: &State,
+    reader: AccountId,
+    message: &MessageMeta,
+    address: &str,
+    language: Language,
+) -> Option<Notification> {
+    let body = match language {
+        Language::English => "Incoming call",
+        Language::German => "Eingehender Anruf",
+    };
+    Some(Notification {
+        body: body.to_owned(),
+        data: json!({"message": message.id.to_string(), "call": true}),
+        ..of_message(state, reader, message, address, language)?
+    })
+}
+
 /// The notification of a reminder or an unsent message, without its text.
 pub(crate) fn of_alert(
     id: ScheduledId,

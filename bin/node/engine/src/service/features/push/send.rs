@@ -133,9 +133,11 @@ impl Service {
         to: &Subscription,
         notification: &Notification,
         topic: u64,
+        ttl: Duration,
     ) -> Result<Attempt, ServiceError> {
         let now_s = self.inner.clock.estimate_us() / SECOND_US;
-        let request = match web_push::request(to, notification, topic, &*self.signer()?, now_s) {
+        let request = match web_push::request(to, notification, topic, ttl, &*self.signer()?, now_s)
+        {
             Ok(request) => request.map(Bytes::from),
             Err(error) => {
                 return Ok(Attempt { outcome: Outcome::Refused, problem: Some(error.to_string()) });
