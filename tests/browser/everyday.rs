@@ -127,3 +127,8 @@ async fn links_get_previews_and_people_have_calls_and_profiles() {
     let mut cluster = Cluster::start_with(PROGRAMS, 1, "[previews]\nallow = ['127.0.0.1']").await;
     run_scenario(&mut cluster, "sharing", Value::Null).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_rings_on_every_device_until_one_answers() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "ringing", Value::Null).await;
+}

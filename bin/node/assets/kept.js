@@ -2,6 +2,7 @@
 // it, so it is the same on every device, and does not go with a node.
 
 import { hasLevel17 } from './levels.js';
+import { chooseLevel } from './notify_rule.js';
 
 const FAVOURITE = 'favourite';
 const NOTIFY = 'notify';
@@ -47,12 +48,12 @@ export class Kept {
   /** What somebody is called for: all messages, mentions, or none. Whoever writes directly means one. */
   notifies(one) {
     const is_direct = one.label.startsWith('@') || one.people.length > 0;
-    return this.items.get(`${NOTIFY}:${one.id}`) ?? (is_direct ? 'all' : this.defaultLevel);
+    return chooseLevel(this.items.get(`${NOTIFY}:${one.id}`), this.items.get(NOTIFY), is_direct);
   }
 
   /** The notification level of the channels that have none of their own. */
   get defaultLevel() {
-    return ['all', 'none'].find((level) => level === this.items.get(NOTIFY)) ?? 'mentions';
+    return chooseLevel(undefined, this.items.get(NOTIFY), false);
   }
 
   /** @param {import('./store.js').Conversation} one */

@@ -6,7 +6,9 @@
 // - Of several windows with this page one tells it.
 
 import { pause } from './api.js';
-import { hasKeyword } from './keywords.js';
+import { conversationOf, factsOf } from './notify_facts.js';
+import { notifyReason } from './notify_rule.js';
+import { Ringing } from './ringing.js';
 import { isSoundOn, playTone } from './sound.js';
 import { visible } from './text.js';
 import { t } from './words.js';
@@ -30,6 +32,7 @@ export class Notices {
     this.onArrival = () => {};
     /** Set by the view: whether the list in which a message arrives is attended. @type {(message: any) => boolean} */
     this.isShown = () => false;
+    this.ringing = new Ringing(app);
     this.is_declined = answered();
     this.look();
   }
@@ -80,15 +83,13 @@ export class Notices {
     if (!one || !me || message.deleted || message.author === me.name) return;
     // This reply may be the one that makes the user follow its thread.
     if (message.thread_only) await app.followed.loaded;
-    const thread = () => (message.thread_only ? app.followed.get(one.label, message.thread) : undefined);
-    const isRead = () => message.seq <= (thread() ?? one).read_upto;
-    if (isRead()) return;
-    const is_called = app.store.isCall(message) || hasKeyword(app.kept.items.get('keywords'), message);
-    const kind = app.kept.notifies(one);
-    const is_wanted = message.thread_only ? kind !== 'none' && thread() !== undefined : kind === 'all' || (kind === 'mentions' && is_called);
+    const is_ringing = this.ringing.mayRing(message) && (await this.ringing.ring(message));
+    const facts = factsOf(app, message);
+    if (facts.isRead || (is_ringing && app.attention.isPresent)) return;
+    const is_wanted = notifyReason(facts) !== null;
     const from = visible(app.people.called(message.author));
     const is_direct = one.label.startsWith('@');
-    const title = is_direct ? from : t('notice.in', { name: from, place: visible(one.people.length > 0 ? app.called(one.label) : one.label) });
+    const title = is_direct ? from : t('notice.in', { name: from, place: visible(conversationOf(app, message).people.length > 0 ? app.called(one.label) : one.label) });
     const text = visible(inLine(message, (name) => app.people.called(name)));
     if (app.attention.isPresent) {
       const is_open = this.isShown(message);
@@ -103,9 +104,9 @@ export class Notices {
     const unsubscribe = app.onFrame((frame) => (is_deleted ||= frame.type === 'deleted' && frame.message.id === message.id));
     await pause(WAIT_MS);
     unsubscribe();
-    if (app.store.me !== me || app.attention.isPresent || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
+    if (app.store.me !== me || app.attention.isPresent || factsOf(app, message).isRead || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
     // The permission may have been withdrawn since it was last read.
-    await once(message.id, () => (playTone(), this.is_on && showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look())));
+    await once(message.id, () => (is_ringing || playTone(), this.is_on && showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look())));
   }
 
   isSilent() {

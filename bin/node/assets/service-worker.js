@@ -116,13 +116,14 @@ async function saveShell(page) {
  * @param {PushMessageData | null} payload
  */
 async function showPush(payload) {
-  const { title, body, tag, lang, hash, message } = parsePush(payload);
+  const { title, body, tag, lang, hash, message, call } = parsePush(payload);
   const shown = tag ? await worker.registration.getNotifications({ tag }).catch(() => []) : [];
   // The open page, or a leader that has since died, may have notified about this message already.
   const duplicate = message === undefined ? undefined : shown.find(({ data }) => data?.message === message);
-  // The page's notification has the message text, which a push may lack.
-  const text = duplicate ?? { title, body };
-  const options = { body: text.body, tag, lang, icon: NOTIFICATION_ICON, renotify: Boolean(tag) && !duplicate, data: { hash, message } };
+  // The page's notification has the message text, which a push may lack. "Incoming call" is soon out of date, though.
+  const isKept = duplicate !== undefined && !duplicate.data.call;
+  const text = isKept ? duplicate : { title, body };
+  const options = { body: text.body, tag, lang, icon: NOTIFICATION_ICON, renotify: Boolean(tag) && !duplicate, data: { hash, message, call: call && !isKept } };
   await worker.registration.showNotification(text.title, options);
 }
 
@@ -137,14 +138,14 @@ async function askToResubscribe() {
 
 /**
  * @param {PushMessageData | null} payload
- * @returns {{title: string, body?: string, tag?: string, lang?: string, hash?: string, message?: string}}
+ * @returns {{title: string, body?: string, tag?: string, lang?: string, hash?: string, message?: string, call?: boolean}}
  */
 function parsePush(payload) {
   try {
     const { title, body, tag, lang, navigate, data } = payload?.json().notification ?? {};
     // Only the route is used, so a click stays on the origin where the user is signed in.
     const { hash } = new URL(navigate ?? PAGE, worker.location.origin);
-    return { title: title || 'Holdfast', body, tag, lang, hash, message: data?.message };
+    return { title: title || 'Holdfast', body, tag, lang, hash, message: data?.message, call: data?.call };
   } catch {
     return { title: 'Holdfast' };
   }

@@ -1,10 +1,13 @@
-// The optional tone for a notification. Each browser has its own setting, because it depends on where the device is.
+// The ringtone, and the optional tone for a notification. Each browser has its own setting for that, because it depends on
+// where the device is.
 
 const SOUND_KEY = 'holdfast-sound';
 /** A burst of messages gets one tone. */
 const GAP_MS = 3_000;
 const NOTES_HZ = [660, 880];
 const NOTE_S = 0.12;
+const RINGTONE_HZ = [880, 660, 880, 660, 880, 1_100];
+const RINGTONE_INTERVAL_MS = 2_500;
 
 /** @type {AudioContext | undefined} */
 let audio;
@@ -28,13 +31,39 @@ export function setSound(isOn) {
   }
 }
 
+/** Before the first gesture, a browser would hold a sound back and play it much later. */
+function mayPlay() {
+  return globalThis.navigator?.userActivation?.hasBeenActive !== false && globalThis.AudioContext !== undefined;
+}
+
 export function playTone() {
-  // Before the first gesture, a browser would hold the tone back and play it much later.
-  if (!isSoundOn() || navigator.userActivation?.hasBeenActive === false || performance.now() - playedAt < GAP_MS) return;
+  if (!isSoundOn() || !mayPlay() || performance.now() - playedAt < GAP_MS) return;
   playedAt = performance.now();
+  playNotes(NOTES_HZ);
+}
+
+/**
+ * Repeats the ringtone in one tab, whatever the setting. If that tab closes, another takes over.
+ * @param {AbortSignal} signal ends it
+ */
+export function playRingtone(signal) {
+  if (!mayPlay()) return;
+  const repeat = async () => {
+    if (signal.aborted) return;
+    playNotes(RINGTONE_HZ);
+    const timer = setInterval(playNotes, RINGTONE_INTERVAL_MS, RINGTONE_HZ);
+    await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    clearInterval(timer);
+  };
+  // The request is rejected if the call ends while another tab has the lock.
+  (navigator.locks?.request('holdfast-ringtone', { signal }, repeat) ?? repeat()).catch(() => {});
+}
+
+/** @param {number[]} frequencies */
+function playNotes(frequencies) {
   const context = (audio ??= new AudioContext());
   context.resume();
-  for (const [index, frequency] of NOTES_HZ.entries()) {
+  for (const [index, frequency] of frequencies.entries()) {
     const [note, volume, start] = [new OscillatorNode(context, { frequency }), new GainNode(context), context.currentTime + index * NOTE_S];
     volume.gain.setValueAtTime(0.2, start).exponentialRampToValueAtTime(0.001, start + 3 * NOTE_S);
     note.connect(volume).connect(context.destination);

@@ -53,6 +53,13 @@ test("a duplicate keeps the title and body that are shown", async () => {
   assert.deepEqual(shown.slice(1).map(({ title, body }) => [title, body]), [["Ben Okafor", "the full text"], ["ben", "hello"]]);
 });
 
+test("the ordinary push replaces an incoming call without alerting again, and never the reverse", async () => {
+  const { push, shown } = startWorker();
+  const call = JSON.stringify({ notification: { title: "ben", body: "Incoming call", tag: "@ben", data: { message: "7", call: true } } });
+  for (const text of [call, payload("7"), call]) await push(text);
+  assert.deepEqual(shown.map(({ body, renotify }) => [body, renotify]), [["Incoming call", true], ["hello", false], ["hello", false]]);
+});
+
 test("a replaced subscription shows one notification that opens the app", async () => {
   const { self, dispatch, click, shown, opened } = startWorker();
   await dispatch("pushsubscriptionchange");

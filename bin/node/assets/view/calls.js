@@ -1,22 +1,9 @@
 // The call button, which posts a link to a new room of the team's meeting service.
 
+import { ROOM_BYTES } from '../call_links.js';
 import { h } from '../dom.js';
 import { t } from '../words.js';
 import { dialog } from './dialogs.js';
-
-/** The name is all that keeps strangers out of a room. */
-const ROOM_BYTES = 16;
-
-/**
- * Whether a URL leads to a room that the call button has made.
- * @param {import('../app.js').App} app
- * @param {string} url
- */
-export function isCallLink({ team }, url) {
-  const start = team.call_url.indexOf('{room}');
-  const room = url.slice(start, start + 2 * ROOM_BYTES);
-  return start >= 0 && room.length === 2 * ROOM_BYTES && /^[0-9a-f]+$/.test(room) && url === team.call_url.replaceAll('{room}', room);
-}
 
 /**
  * @param {import('../app.js').App} app

@@ -18,6 +18,7 @@ import { DirectView } from './direct_view.js';
 import { DraftsView } from './drafts_view.js';
 import { MailLinkDialog } from './email.js';
 import { beginFaces } from './faces.js';
+import { showIncomingCalls } from './incoming_call.js';
 import { globalKey } from './keys.js';
 import { ListPanel } from './list_panel.js';
 import { ArrivalBanner, TabBar } from './phone_navigation.js';
@@ -79,7 +80,7 @@ export class Page {
       setTimeout(() => line.remove(), ANNOUNCED_MS);
     };
     this.element = h('div', { class: 'page' }, this.sign.element, this.frame, this.arrival.element, this.toasts.element, told);
-    this.ends.push(app.watch(() => this.update()), showPresence(app), app.onFrame((frame) => this.receive(frame)));
+    this.ends.push(app.watch(() => this.update()), showPresence(app), showIncomingCalls(app, this.element), app.onFrame((frame) => this.receive(frame)));
     app.entry.onSetup = () => openSetup(app);
     app.entry.onClaimed = () => openClaimed(app);
     const key = (event) => globalKey(event, app, this.sidebar, this.views.conversation);

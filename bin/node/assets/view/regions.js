@@ -1,6 +1,6 @@
-// F6 moves the focus between the sidebar, the messages, the message box and the open panels.
+// F6 moves the focus between the sidebar, the messages, the message box, the open panels and a call that rings.
 
-const REGIONS = '.sidebar, .messages, .talk .composer, .page-view, .welcome, .side-panel';
+const REGIONS = '.sidebar, .messages, .talk .composer, .page-view, .welcome, .side-panel, .incoming-call';
 /** In order of preference. */
 const TARGETS = ['textarea', '.row-link[aria-current]', '.row-link', 'input', 'button'];
 

@@ -3,13 +3,13 @@
 // Markup stays in the document as hidden `.mark` elements, so that copying a message gives what was typed. Elements
 // with the class `drawn` are the opposite: shown, but not typed.
 
+import { isCallLink } from '../call_links.js';
 import { h, icon, set } from '../dom.js';
 import { ownFragment } from '../message_links.js';
 import { isOnlyEmoji, treeOf } from '../rich.js';
 import { path } from '../route.js';
 import { harmless, visible } from '../text.js';
 import { t } from '../words.js';
-import { isCallLink } from './calls.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { toClipboard } from './written.js';
 
