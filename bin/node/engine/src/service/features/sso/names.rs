@@ -20,12 +20,10 @@ pub fn username(person: &Person) -> String {
     name.as_deref().unwrap_or("user").trim_end_matches(words::is_name_punctuation).to_owned()
 }
 
-/// Returns a valid display name, which may be empty.
+/// Returns a display name that is valid at every feature level. It may be empty.
 #[must_use]
 pub fn display_name(person: &Person) -> String {
-    let name = person.name.as_deref().unwrap_or_default();
-    let words = name.split(|c: char| c.is_control() || c.is_whitespace());
-    let mut line = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    let mut line = super::entry::full_name(person);
     line.truncate(line.floor_char_boundary(DISPLAY_NAME_BYTES_MAX));
     line.trim_end().to_owned()
 }
