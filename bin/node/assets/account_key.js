@@ -6,5 +6,7 @@
  * @returns {User extends object ? string : string | undefined}
  */
 export function keyOf(user) {
-  return /** @type {any} */ (user?.key ?? user?.name);
+  /** @type {any} */
+  const key = user?.key ?? user?.name;
+  return key;
 }

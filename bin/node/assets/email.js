@@ -4,7 +4,7 @@ import { nextClockChange, utcOffset } from './clock_change.js';
 import { hasGuestLevel } from './levels.js';
 import { language } from './words.js';
 
-/** The response of `GET /v1/me/email`. @typedef {{email?: string, unconfirmed?: string, notifications?: boolean}} Status */
+/** The response of `GET /v1/me/email`. @typedef {{email?: string, directory_email?: string, unconfirmed?: string, notifications?: boolean}} Status */
 
 export class Email {
   /** @param {import('./app.js').App} app */

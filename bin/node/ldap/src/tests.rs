@@ -177,7 +177,7 @@ async fn an_unusable_mail_address_is_left_out() {
     let longest = "a".repeat(MAIL_BYTES_MAX);
     for (values, expected) in [
         (&[&b" ann@a.test "[..], b"other@a.test"][..], Some("ann@a.test")),
-        (&[longest.as_bytes()], Some(&longest[..])),
+        (&[longest.as_bytes()], Some(longest.as_str())),
         (&[&[b'a'; MAIL_BYTES_MAX + 1]], None),
         (&[], None),
         (&[b""], None),

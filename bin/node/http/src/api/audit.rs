@@ -174,9 +174,7 @@ impl From<AuditView> for AuditEntry {
 impl AuditEntry {
     fn with_action(self, action: AuditAction) -> Self {
         match action {
-            AuditAction::RoleSet { role, .. } => {
-                Self { act: "role", role: Some(role.as_str()), ..self }
-            }
+            AuditAction::RoleSet { role, .. } => self.with_role("role", role.as_str()),
             AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..self },
             AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..self },
             AuditAction::GuestEndSet { until_us, .. } => {
@@ -185,8 +183,7 @@ impl AuditEntry {
             AuditAction::SsoRefused { .. } => Self { act: "sso_refused", ..self },
             AuditAction::IdentityMoved { .. } => Self { act: "move_identity", ..self },
             AuditAction::UserRenamed { from, to, .. } => {
-                let (former_name, name) = (Some(from.as_str().into()), Some(to.as_str().into()));
-                Self { act: "rename_user", former_name, name, ..self }
+                self.with_rename(from.as_str(), to.as_str())
             }
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
@@ -194,7 +191,7 @@ impl AuditEntry {
             AuditAction::CallUrlSet => Self { act: "call_url", ..self },
             AuditAction::MadePrivate { .. } => Self { act: "make_private", ..self },
             AuditAction::GuestInviteMade { invite } => {
-                Self { role: Some("guest"), ..self.with_invite("invite", invite) }
+                self.with_invite("invite", invite).with_role("invite", "guest")
             }
             AuditAction::InviteMade { invite } => self.with_invite("invite", invite),
             AuditAction::InviteRevoked { invite } => self.with_invite("revoke_invite", invite),
@@ -247,6 +244,14 @@ impl AuditEntry {
                 Self { act: "remove_message", message: Some(message.to_string()), ..self }
             }
         }
+    }
+
+    fn with_role(self, act: &'static str, role: &'static str) -> Self {
+        Self { act, role: Some(role), ..self }
+    }
+
+    fn with_rename(self, from: &str, to: &str) -> Self {
+        Self { act: "rename_user", former_name: Some(from.into()), name: Some(to.into()), ..self }
     }
 
     fn with_invite(self, act: &'static str, invite: chat::InviteId) -> Self {

@@ -351,14 +351,14 @@ impl ServerFrame {
             ClientEvent::Emoji { name, file, by } => {
                 Self::Emoji { cursor, name, file: file.map(|file| file.to_string()), by }
             }
-            ClientEvent::AccountChanged(it) => {
-                Self::Person { cursor, person: it.into(), renamed: false }
-            }
-            ClientEvent::AccountRenamed(it) => {
-                Self::Person { cursor, person: it.into(), renamed: true }
-            }
+            ClientEvent::AccountChanged(it) => Self::person(cursor, it.into(), false),
+            ClientEvent::AccountRenamed(it) => Self::person(cursor, it.into(), true),
             ClientEvent::Resync => Self::Resync { cursor },
         }
+    }
+
+    fn person(cursor: String, person: UserItem, renamed: bool) -> Self {
+        Self::Person { cursor, person, renamed }
     }
 
     fn thread(cursor: String, status: ThreadStatus) -> Self {

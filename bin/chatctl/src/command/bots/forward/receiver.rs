@@ -184,7 +184,7 @@ impl Receiver {
 
 fn advice(status: StatusCode) -> Option<&'static str> {
     match status.as_u16() {
-        300..400 => Some("redirects are not followed"),
+        300..=399 => Some("redirects are not followed"),
         401 | 403 => Some("check that the app has the same SLACK_SIGNING_SECRET"),
         404 | 405 => Some("check the path of the URL"),
         _ => None,

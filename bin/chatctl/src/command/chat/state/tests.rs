@@ -413,7 +413,7 @@ fn follow_frame(root: u64, following: bool) -> Value {
 
 #[test]
 fn replies_are_announced_exactly_in_followed_threads() {
-    const ANNOUNCED: &str = "-- bob replied in a thread in #loud: re";
+    const ANNOUNCED: &str = "-- bob replied in a thread in #loud: re (in thread 1009)";
     let mut chat = Fixture::new();
     chat.receive(&reply(1, "bob", "eve"));
     load_threads(&mut chat, &[]);
