@@ -297,7 +297,7 @@ async fn set_up(world: &mut World, cli: &Profiles<'_>) -> (Factor, Factor) {
     let flags = "admin settings --push on --push-text on --require-2fa on --sso-group staff";
     let shown = cli.stdout("owner", &flags.split(' ').collect::<Vec<_>>());
     let expected = "push            on\npush-text       on\nrequire-2fa     on\npassword-login  on\n\
-                    sso-signup      on\nsso-group       staff\nlink-previews   off\n";
+                    sso-signup      on\nsso-group       staff\nlink-previews   off\nsnapshots       on\n";
     assert!(shown.ends_with(expected), "{shown}");
     cli.stdout("ann", &["send", "@owner", CONTROL]);
     factors
