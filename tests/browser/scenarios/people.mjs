@@ -99,7 +99,6 @@ async function claimsLate(stage, owner, node, link) {
   await ann.at("sign-notice").getByText("Company account").waitFor();
   await enterCredentials(ann, stage.director.settings);
   await ann.isIn("ann");
-  await ann.at("claimed-done").click();
   await ann.open("#history");
   await ann.sees("from Slack");
   assert.equal((await owner.must("GET", "/v1/users?match=ann-2")).items[0].suspended, true);
@@ -126,7 +125,7 @@ async function oldLinksWork(ben) {
   await ben.isAt("@anna");
   await ben.sees("before the rename");
   await ben.page.goto("about:blank");
-  await ben.visit("#/d/ann");
+  await ben.page.goto(`${ben.url}/#/d/ann`);
   await ben.isAt("@anna");
   await boxHolds(ben, "his draft");
   assert.equal(await ben.row("@ann").count(), 0);
