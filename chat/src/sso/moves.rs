@@ -4,7 +4,7 @@
 //! Invariants:
 //! - A link that anybody can request moves nothing.
 //! - No move suspends an admin or an owner, undoes an offboarding, or bypasses a second factor.
-//! - No move suspends an account that has written a message.
+//! - No move suspends an account that has written a message, or that was not created by a sign-in at the provider.
 
 use alloc::vec::Vec;
 
@@ -32,7 +32,9 @@ impl State {
         if account.suspended {
             self.identities.suspensions.get(&holder).is_some_and(|it| *it < issued_us)
         } else {
-            self.second_factor(holder).is_none() && !self.has_written(holder)
+            // Any other account has had a password, or has been through a claim or reset link, which replaces it.
+            let is_from_sign_up = account.password_generation == 0 && !self.has_password(holder);
+            is_from_sign_up && self.second_factor(holder).is_none() && !self.has_written(holder)
         }
     }
 

@@ -38,13 +38,15 @@ enum Suspended {
     AfterTheLink,
 }
 
-/// Zoe is imported, and max has the identity 1.
+/// Zoe is imported. Max has the identity 1 and no password, as if a sign-in had created his account.
 fn team(level: u16) -> (World, AccountId) {
     let mut world = importing();
     let (zoe, _) = world.import_account(new_account("zoe"));
     world.step(Step::Finish).unwrap();
     raise(&mut world.state, level);
     must(&mut world, "max", link(1));
+    let max = world.id("max");
+    world.state.account_known_mut(max).password_hash = crate::NO_PASSWORD.into();
     (world, zoe)
 }
 
@@ -115,6 +117,20 @@ fn only_an_admins_link_moves_an_identity_and_only_from_an_unused_or_suspended_me
             }
         }
     }
+}
+
+#[test]
+fn somebody_elses_link_takes_nothing_from_a_claimed_account_or_one_with_a_password() {
+    let (mut world, zoe) = team(LEVEL_18);
+    must(&mut world, "adam", link(2));
+    issue(&mut world, zoe, Link::Claim);
+    let as_adam = SsoLogin { link: Some([TOKEN; 32]), ..person(2, "someone") };
+    assert_eq!(sso(&mut world, as_adam), Err(Rejection::IdentityTaken));
+    assert_eq!(sso(&mut world, through_link()).as_deref(), Ok("zoe"));
+
+    must(&mut world, "olga", open_reset("mia", [TOKEN + 1; 32]));
+    let as_zoe = SsoLogin { link: Some([TOKEN + 1; 32]), ..through_link() };
+    assert_eq!(sso(&mut world, as_zoe), Err(Rejection::IdentityTaken));
 }
 
 #[test]

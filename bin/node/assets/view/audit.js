@@ -53,6 +53,8 @@ export class AuditLog {
       registration: item.registration ? t(`rules.${item.registration}`) : '',
       name: visible(item.name ?? ''),
       former: item.former_name ?? '',
+      by_name: item.by ?? '',
+      user_name: item.user ?? '',
       node: item.node ?? '',
       n: item.count,
       manager: visible(people.called(item.manager ?? '')),

@@ -114,7 +114,7 @@ export const ERRORS = {
   'error.password_login_disabled': 'Dein Team hat Passwörter deaktiviert. Verwende Single Sign-on.',
   'error.sso_account_unknown': 'Mit dieser Identität ist hier kein Konto verknüpft. Melde dich mit deinem Passwort an und verknüpfe sie in den Kontoeinstellungen, oder bitte einen Admin um eine Einladung.',
   'error.identity_taken': 'Diese Identität ist mit einem anderen Konto verknüpft.',
-  'error.identity_taken.detail': 'Diese Identität ist mit {term} verknüpft. Bitte einen Admin, jenes Konto zu sperren und dir danach einen neuen Link zu schicken. Gehört es einem Admin oder Eigentümer, muss ein Eigentümer es zuerst zum Mitglied machen.',
+  'error.identity_taken.detail': 'Diese Identität ist mit {term} verknüpft. Ist das dein richtiges Konto, melde dich ohne diesen Link an. Bitte sonst einen Admin um einen neuen Link, der erst nach der Sperrung jenes Kontos erstellt werden darf. Gehört es einem Admin oder Eigentümer, muss ein Eigentümer es zuerst zum Mitglied machen.',
   'error.identity_mismatch': 'Du hast dich beim Anbieter mit einer Identität angemeldet, die nicht mit diesem Konto verknüpft ist.',
   'error.no_such_identity': 'Dieses Konto ist nicht mit dem Single-Sign-on-Anbieter verknüpft.',
   'error.password_required': 'Ein Konto braucht ein Passwort, um Eigentümer zu werden oder auf Single Sign-on zu verzichten.',

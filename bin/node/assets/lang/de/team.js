@@ -97,7 +97,7 @@ export const TEAM = {
   'rename.text': 'Erwähnungen, Links und Anmeldungen mit @{name} funktionieren weiter, und niemand sonst kann diesen Namen je bekommen.',
   'rename.done': 'Dein Benutzername ist jetzt @{name}.',
   'audit.rename_user': '{by} hat den Benutzernamen @{former} in @{name} geändert',
-  'audit.move_identity': '{by} hat die Single-Sign-on-Identität von {user} übernommen; jenes Konto wurde gesperrt',
+  'audit.move_identity': '@{by_name} hat die Single-Sign-on-Identität von @{user_name} übernommen; jenes Konto wurde gesperrt',
   'error.too_many_names': 'Ein Konto kann insgesamt acht Benutzernamen haben. Wähle einen der früheren; sie stehen im Audit-Log.',
   'team.reset': 'Passwort zurücksetzen',
   'team.reset.ask': 'Passwort von {name} zurücksetzen?',

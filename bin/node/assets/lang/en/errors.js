@@ -114,7 +114,7 @@ export const ERRORS = {
   'error.password_login_disabled': 'Your team has turned off passwords. Use single sign-on.',
   'error.sso_account_unknown': 'No account here is linked to this identity. Sign in with your password and link it in your account settings, or ask an admin for an invite.',
   'error.identity_taken': 'This identity is linked to another account.',
-  'error.identity_taken.detail': 'This identity is linked to {term}. Ask an admin to suspend that account, and then to send you a new link. If it is an admin’s or an owner’s, an owner must first make it a member.',
+  'error.identity_taken.detail': 'This identity is linked to {term}. If that is the right account, sign in without this link. Otherwise ask an admin for a new link, which must be created after that account is suspended. If it is an admin’s or an owner’s, an owner must first make it a member.',
   'error.identity_mismatch': 'You signed in at the provider with an identity that is not linked to this account.',
   'error.no_such_identity': 'This account is not linked to the single sign-on provider.',
   'error.password_required': 'An account needs a password to become an owner or to stop using single sign-on.',

@@ -97,7 +97,7 @@ export const TEAM = {
   'rename.text': 'Mentions, links and sign-ins with @{name} keep working, and nobody else can ever get that name.',
   'rename.done': 'Your username is now @{name}.',
   'audit.rename_user': '{by} changed the username @{former} to @{name}',
-  'audit.move_identity': '{by} took over the single sign-on identity of {user}, whose account was suspended',
+  'audit.move_identity': '@{by_name} took over the single sign-on identity of @{user_name}, whose account was suspended',
   'error.too_many_names': 'An account can have eight usernames in all. Choose one of its former names, which the audit log shows.',
   'team.reset': 'Reset password',
   'team.reset.ask': 'Reset the password of {name}?',

@@ -194,7 +194,7 @@ impl RequestContext {
         ServiceError {
             message: format!("this identity is linked to the account `@{name}`"),
             hint: format!(
-                "sign in to that account, or ask {steps} to issue a new reset or claim link"
+                "if that is the right account, sign in without a link; otherwise ask {steps} to issue a new reset or claim link"
             ),
             ..error
         }
