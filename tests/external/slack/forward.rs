@@ -76,11 +76,13 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
     let port = free_ports(1)[0] + 1;
     let mut forwarder = start_forwarder(&team, port, PATH);
     wait_for_output(&forwarder, "waiting for the app", 1).await;
+    // The bot has never been reachable.
+    let mut mentions = BTreeSet::from([mention(&team).await]);
     let mut app = start_app(&team, port);
+    wait_for_replies(&team, &mentions).await;
     check_mention(&team, &mut app).await;
     let question = check_command(&team).await;
 
-    let mut mentions = BTreeSet::new();
     for number in 0..20 {
         mentions.insert(mention(&team).await);
         if number == 10 {

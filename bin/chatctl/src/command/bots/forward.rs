@@ -132,7 +132,13 @@ impl Forwarder<'_> {
         loop {
             sleep(pause).await;
             pause = RECONNECT_PAUSE;
-            let problem = match self.receiver.verify().await {
+            let verification = self.receiver.verify().await;
+            let is_first_try = !self.has_connected && reported.is_empty();
+            if is_first_try && !matches!(verification, Verification::Passed { .. }) {
+                // A bot's events wait only once it has had a socket.
+                self.app.client()?.open_socket_mode().await?.close().await;
+            }
+            let problem = match verification {
                 Verification::SignatureRefused => return Err(signature_refused()),
                 Verification::Failed(reason) => {
                     format!("the app at {}: {}", self.receiver.origin(), visible_line(&reason))
