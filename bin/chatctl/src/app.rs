@@ -149,7 +149,9 @@ impl App {
             (ClientError::Refused { status, code, message, .. }, Some(user))
                 if (status == 401 && !is_about_input(&code)) || code == "session_ended" =>
             {
-                let hint = Some(format!("log in again: {}", self.login_command(user)));
+                let stored = self.own_session().ok().flatten().and_then(|it| it.login_arguments);
+                let command = self.login_command(stored.as_deref().unwrap_or(user));
+                let hint = Some(format!("log in again: {command}"));
                 ClientError::Refused { status, code, message, hint }
             }
             (error, _) => error,
@@ -211,6 +213,7 @@ impl App {
         &mut self,
         response: &LoginResponse,
         nodes: Vec<String>,
+        login_arguments: Option<String>,
     ) -> Result<(), ClientError> {
         if let Some(before) = self.user.replace(response.user.name.clone())
             && before != response.user.name
@@ -236,6 +239,7 @@ impl App {
             endpoints,
             index: self.client.index(),
             discovered_s: Timestamp::now().as_second(),
+            login_arguments,
         })
     }
 

@@ -31,6 +31,9 @@ pub(crate) struct Session {
     /// The time at which the nodes were last requested, in seconds since 1970.
     #[serde(default)]
     pub(crate) discovered_s: i64,
+    /// The arguments with which to log in again, if they are not the username.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) login_arguments: Option<String>,
 }
 
 /// The session file of one profile.

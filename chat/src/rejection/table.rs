@@ -396,7 +396,7 @@ rejections! {
         per_team_and_admin(bots::BOTS_MAX, bots::BOTS_PER_ADMIN_MAX, "bots"),
         "delete an unused bot";
     BotAccount: Conflict, "bot_account",
-        "a bot has no password, and can't be an admin, an owner or a moderator",
+        "a bot has no password, keeps its name, and can't be an admin, an owner or a moderator",
         "choose a person's account";
     ManagerInvalid: Conflict, "manager_invalid",
         "a bot's manager must be an admin or owner who is not suspended",
@@ -455,7 +455,7 @@ rejections! {
         "set it up again to move it to another device";
     PasswordLoginDisabled: Forbidden, "password_login_disabled",
         "the team has turned off signing in with a password",
-        "use single sign-on, for example `chatctl login --sso`";
+        "use single sign-on: `chatctl login --sso`, or with a directory `chatctl login --ldap NAME`, which takes a link after --invite";
     SsoAccountUnknown: Forbidden, "sso_account_unknown",
         "no account is linked to this identity",
         "sign in with your password and link it in your account settings, or ask an admin for an invite";

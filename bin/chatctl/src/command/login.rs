@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
+use crate::output::shell_quoted;
 use crate::{
     ClientError, LdapLogin, LoginResponse,
     app::App,
@@ -30,7 +31,7 @@ pub(super) async fn register(app: &mut App, args: RegisterArgs) -> Result<(), Cl
     let RegisterArgs { name: Name(name), invite, password } = args;
     let password = password_input::obtain(app, &password, &name, true)?;
     let response = app.anonymous().register(&name, &password, invite.as_deref()).await?;
-    finish_login(app, &response, "registered").await
+    finish_login(app, &response, "registered", None).await
 }
 
 pub(super) const HELP: &str = "\
@@ -77,7 +78,9 @@ pub(super) async fn login(app: &mut App, args: LoginArgs) -> Result<(), ClientEr
         (None, Some(name)) => with_ldap(app, name, &args).await?,
         (None, None) => in_browser(app, args.wait).await?,
     };
-    finish_login(app, &response, "logged in").await?;
+    let with_ldap = args.ldap.as_ref().map(|name| format!("--ldap {}", shell_quoted(name)));
+    let arguments = with_ldap.or_else(|| args.sso.then(|| "--sso".to_owned()));
+    finish_login(app, &response, "logged in", arguments).await?;
     if args.sso && !app.output.confirms() {
         // Anyone who saw the link could have approved it, so even --quiet names the account.
         app.output.line(&format!("logged in as {}", visible_line(&response.user.name)))?;
@@ -133,10 +136,11 @@ pub(super) async fn finish_login(
     app: &mut App,
     response: &LoginResponse,
     action: &str,
+    login_arguments: Option<String>,
 ) -> Result<(), ClientError> {
     let nodes = discover(app.anonymous()).await;
     let must_enroll = nodes.as_ref().is_err_and(|error| error.code() == "enrollment_required");
-    app.store_login(response, nodes.unwrap_or_default().urls)?;
+    app.store_login(response, nodes.unwrap_or_default().urls, login_arguments)?;
     let object = json!({
         "user": &response.user, "expires": &response.expires, "unread": response.unread.unwrap_or(0),
     });

@@ -58,7 +58,7 @@ pub(super) async fn reset(app: &mut App, args: ResetArgs) -> Result<(), ClientEr
         async |code: &str| client.reset_password_with_code(&link, &password, code).await;
     let response =
         code_input::sign_in(app, &code, client.reset_password(&link, &password), with_code).await?;
-    finish_login(app, &response, "password changed; logged in").await
+    finish_login(app, &response, "password changed; logged in", None).await
 }
 
 async fn request_link(app: &App, address: &str) -> Result<(), ClientError> {

@@ -6,7 +6,7 @@ use indicatif::ProgressBar;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use crate::{ClientError, Message, Stop, StreamEnd, Target, app::App, output::Output};
+use crate::{ClientError, Message, Stop, StreamEnd, Target, app::App, output::{Output, shell_quoted}};
 
 /// The result of writing the output.
 #[derive(Debug, Default)]
@@ -118,7 +118,7 @@ fn resume_command(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String
         if word == "--request-id" {
             words.next();
         } else if !word.starts_with("--request-id=") {
-            typed.push(quoted(&word));
+            typed.push(shell_quoted(&word));
         }
     }
     // `chat` has no `--lines`.
@@ -126,16 +126,6 @@ fn resume_command(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String
     let at = find("--lines").map(|at| at + 1).or_else(|| find("--")).unwrap_or(typed.len());
     typed.insert(at, format!("--request-id {id}"));
     typed.join(" ")
-}
-
-/// Quotes an argument for the shell.
-fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]
