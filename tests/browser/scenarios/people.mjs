@@ -57,6 +57,8 @@ export async function play(stage) {
   await ann.open("#history");
   await ann.at("mention").waitFor();
   await getsMail(stage, ann, ben);
+  await olga.page.locator('[data-testid="person"][data-user="anna"]').getByTestId("show-email").click();
+  await olga.page.getByText(ADDRESS).waitFor();
 }
 
 async function importAnn(owner) {
@@ -138,7 +140,7 @@ async function getsMail({ director }, ann, ben) {
   execFileSync("ldapmodify", director.settings.ldapmodify, { input, env: { ...process.env, LDAPTLS_REQCERT: "never" } });
   await eventually("her name is whole", async () => (await ben.row("@anna").textContent()).includes(LONG_NAME));
   await navigate(ann, "#/account");
-  await ann.at("email-current").getByText(ADDRESS).waitFor();
+  await ann.at("email-current").getByText(ADDRESS).scrollIntoViewIfNeeded();
   await inspect(ann, "directory-address");
   await ann.page.goto("about:blank");
   await ben.say("while she is away");

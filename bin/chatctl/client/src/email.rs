@@ -204,9 +204,15 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn email_of(&self, user: &str) -> Result<Option<String>, ClientError> {
-        let response: AccountEmail =
-            self.get(vec!["admin", "users", user, "email"], Vec::new()).await?;
-        Ok(response.email)
+        Ok(self.addresses_of(user).await?.email)
+    }
+
+    /// Returns a user's `email` and `directory_email`, for owners and admins.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn addresses_of(&self, user: &str) -> Result<AccountEmail, ClientError> {
+        self.get(vec!["admin", "users", user, "email"], Vec::new()).await
     }
 
     /// Returns the state of the mail queue, for owners and admins. An older node responds with status 404.

@@ -216,8 +216,8 @@ class People {
 
   async showAddress(name, { address, reveal }) {
     try {
-      const { email } = await this.app.get(`/v1/admin/users/${name}/email`);
-      say(address, email ? visible(email) : t('email.none'));
+      const { email, directory_email } = await this.app.get(`/v1/admin/users/${name}/email`);
+      say(address, email ? visible(email) : directory_email ? t('email.of_directory', { email: visible(directory_email) }) : t('email.none'));
       show(reveal, false);
     } catch (error) {
       this.app.toast(error);

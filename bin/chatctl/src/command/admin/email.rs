@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    ClientError, EmailStatus, Finding, MailedLink, app::App, args::Name, output::visible_line,
+    AccountEmail, ClientError, EmailStatus, Finding, MailedLink, app::App, args::Name, output::visible_line,
 };
 
 pub(super) const HELP: &str = "\
@@ -20,7 +20,7 @@ pub(crate) struct EmailArgs {
     /// Send a test mail to this address now
     #[arg(long, value_name = "ADDRESS")]
     test: Option<String>,
-    /// Show this user's confirmed address
+    /// Show this user's address
     #[arg(long, value_name = "NAME", conflicts_with = "test")]
     user: Option<Name>,
 }
@@ -28,11 +28,14 @@ pub(crate) struct EmailArgs {
 pub(super) async fn run(app: &App, args: EmailArgs) -> Result<(), ClientError> {
     let client = app.client()?;
     if let Some(Name(user)) = args.user {
-        let email = client.email_of(&user).await?;
-        let text = email
-            .as_deref()
-            .map_or_else(|| format!("{user} has no confirmed address"), visible_line);
-        return app.output.item(&json!({"user": user, "email": email}), &text);
+        let AccountEmail { email, directory_email, .. } = client.addresses_of(&user).await?;
+        let text = match (&email, &directory_email) {
+            (Some(it), _) => visible_line(it),
+            (None, Some(it)) => format!("{} from the directory, not confirmed", visible_line(it)),
+            (None, None) => format!("{user} has no confirmed address"),
+        };
+        let object = json!({"user": user, "email": email, "directory_email": directory_email});
+        return app.output.item(&object, &text);
     }
     // This also finds a running node for the test, which is not retried.
     let status = client.email_status().await?;

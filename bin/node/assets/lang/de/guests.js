@@ -35,6 +35,7 @@ export const GUESTS = {
   'invite.delivery.refused': 'Vom Mailserver abgelehnt',
 
   'email.address': 'E-Mail-Adresse',
+  'email.of_directory': '{email} (aus dem Firmenkonto)',
   'email.directory': 'Benachrichtigungen gehen an {email} aus deinem Firmenkonto.',
   'email.address.text': 'Für Benachrichtigungen und zum Zurücksetzen des Passworts. Nur du, Eigentümer und Admins sehen sie.',
   'email.none': 'Keine bestätigte Adresse',

@@ -94,7 +94,7 @@ export const TEAM = {
   'team.role.owner': 'Eigentümer haben alle Rechte, auch über dein Konto.',
   'rename.title': 'Benutzernamen ändern',
   'rename.name': 'Neuer Benutzername',
-  'rename.text': 'Erwähnungen, Links und Anmeldungen mit @{name} funktionieren weiter, und niemand sonst kann diesen Namen je bekommen.',
+  'rename.text': 'Erwähnungen, Links und Anmeldungen mit @{name} funktionieren weiter, und niemand sonst kann diesen Namen je bekommen. Der Name eines Firmenkontos bleibt gleich.',
   'rename.done': 'Dein Benutzername ist jetzt @{name}.',
   'audit.rename_user': '{by} hat den Benutzernamen @{former} in @{name} geändert',
   'audit.move_identity': '@{by_name} hat die Single-Sign-on-Identität von @{user_name} übernommen; jenes Konto wurde gesperrt',

@@ -35,6 +35,7 @@ export const GUESTS = {
   'invite.delivery.refused': 'Rejected by the mail server',
 
   'email.address': 'E-mail address',
+  'email.of_directory': '{email} (from the company account)',
   'email.directory': 'Notifications go to {email}, from your company account.',
   'email.address.text': 'For password resets and notifications. Only you, owners and admins can see it.',
   'email.none': 'No confirmed address',

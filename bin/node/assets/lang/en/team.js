@@ -94,7 +94,7 @@ export const TEAM = {
   'team.role.owner': 'Owners have full control, including over your account.',
   'rename.title': 'Change username',
   'rename.name': 'New username',
-  'rename.text': 'Mentions, links and sign-ins with @{name} keep working, and nobody else can ever get that name.',
+  'rename.text': 'Mentions, links and sign-ins with @{name} keep working, and nobody else can ever get that name. The name for a company account stays the same.',
   'rename.done': 'Your username is now @{name}.',
   'audit.rename_user': '{by} changed the username @{former} to @{name}',
   'audit.move_identity': '@{by_name} took over the single sign-on identity of @{user_name}, whose account was suspended',

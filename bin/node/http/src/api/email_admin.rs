@@ -34,7 +34,7 @@ super::table! {
         responses((status = 200, description = "The result for each recipient", body = Page<Mailed>)),
     }
 
-    /// Get a user's confirmed e-mail address. Owners and admins only.
+    /// Get a user's e-mail addresses. Owners and admins only.
     get "/v1/admin/users/{name}/email" => user_email {
         tag = "admin", params(("name" = schema::Name, Path)),
         responses((status = 200, description = "The address", body = UserEmail)),
@@ -100,7 +100,8 @@ async fn user_email(
     Segment(name): Segment,
     _: Params<EmptyQuery>,
 ) -> Result<Json<UserEmail>, ApiError> {
-    Ok(Json(UserEmail { email: call.user_email(caller, &name).await? }))
+    let (email, directory_email) = call.user_email(caller, &name).await?;
+    Ok(Json(UserEmail { email, directory_email }))
 }
 
 async fn email_status(
@@ -210,6 +211,9 @@ struct UserEmail {
     /// Absent if the user has confirmed none.
     #[serde(skip_serializing_if = "Option::is_none")]
     email: Option<String>,
+    /// The address from the directory or the provider, which gets notifications until one is confirmed. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    directory_email: Option<String>,
 }
 
 /// The state of e-mail.

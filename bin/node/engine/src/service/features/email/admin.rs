@@ -235,16 +235,17 @@ impl RequestContext {
         &self,
         caller: Caller,
         name: &str,
-    ) -> Result<Option<String>, ServiceError> {
+    ) -> Result<(Option<String>, Option<String>), ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let name = lookup_username(name)?;
-        let contact = self.read_state(|state| {
-            state.undeleted_account(&name).map(|id| state.contact(id).cloned())
+        let contacts = self.read_state(|state| {
+            let id = state.undeleted_account(&name)?;
+            Some([state.contact(id).cloned(), state.directory_contact(id).cloned()])
         });
-        contact
+        let [confirmed, of_directory] = contacts
             .ok_or(Rejection::NoSuchUser)?
-            .map(|it| self.service.open_address(&it.address))
-            .transpose()
+            .map(|contact| contact.map(|it| self.service.open_address(&it.address)).transpose());
+        Ok((confirmed?, of_directory?))
     }
 
     /// Returns the state of e-mail. Owners and admins only.

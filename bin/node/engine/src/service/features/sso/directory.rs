@@ -97,7 +97,10 @@ impl DirectoryClient {
                 format!("ldap.bind_dn cannot read {login_attribute} and exactly one {id_attribute}")
             }
             Lookup::Missing if self.directory.find_unfiltered(name).await? == Lookup::Missing => {
-                format!("no entry under ldap.base_dn has this {login_attribute} or address")
+                format!(
+                    "no entry under ldap.base_dn has this {login_attribute} or address; people sign in with their \
+                     name in the directory, which can differ from their username"
+                )
             }
             Lookup::Missing => "the entry does not match ldap.filter".to_owned(),
         }))
