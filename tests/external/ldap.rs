@@ -254,6 +254,10 @@ fn second_factor_in_a_terminal(team: &Team) {
     team.assert_prints("", "login --ldap robert", "second_factor_required");
     let with_code = format!("login --ldap robert --code {}", text(&codes["recovery_codes"][0]));
     team.assert_prints("", &with_code, "logged in as bob");
+    for action in ["suspend", "unsuspend"] {
+        team.assert_prints(&team.owner, &format!("admin {action} bob"), "bob");
+    }
+    team.assert_prints("", "whoami", "login --ldap robert");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ use tests::{
 };
 
 use super::{
-    BOT, NODE_CONFIG, OPS, Program, Team,
+    BOT, LOBBY, NODE_CONFIG, OPS, Program, Team,
     bolt::{check_click, check_command, check_mention, message_json},
     example,
     fixture::MANUAL,
@@ -77,12 +77,13 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
     let mut forwarder = start_forwarder(&team, port, PATH);
     wait_for_output(&forwarder, "waiting for the app", 1).await;
     // The bot has never been reachable.
-    let mut mentions = BTreeSet::from([mention(&team).await]);
+    team.send(LOBBY, &format!("@{BOT} are you there yet?")).await;
     let mut app = start_app(&team, port);
-    wait_for_replies(&team, &mentions).await;
+    team.reply(LOBBY, "Hello").await;
     check_mention(&team, &mut app).await;
     let question = check_command(&team).await;
 
+    let mut mentions = BTreeSet::new();
     for number in 0..20 {
         mentions.insert(mention(&team).await);
         if number == 10 {

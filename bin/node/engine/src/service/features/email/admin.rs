@@ -227,7 +227,7 @@ impl RequestContext {
         self.read_untracked(|state| state.mail_failure(key, now_us).map(str::to_owned))
     }
 
-    /// Returns a user's confirmed address. Owners and admins only.
+    /// Returns a user's confirmed address, and the one from the directory. Owners and admins only.
     ///
     /// # Errors
     /// The caller lacks the permission, or there is no such user.
