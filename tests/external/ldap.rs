@@ -254,8 +254,8 @@ fn second_factor_in_a_terminal(team: &Team) {
     team.assert_prints("", "login --ldap robert", "second_factor_required");
     let with_code = format!("login --ldap robert --code {}", text(&codes["recovery_codes"][0]));
     team.assert_prints("", &with_code, "logged in as bob");
-    for action in ["suspend", "unsuspend"] {
-        team.assert_prints(&team.owner, &format!("admin {action} bob"), "bob");
+    for line in ["admin suspend bob", "admin suspend bob --undo"] {
+        team.assert_prints(&team.owner, line, "bob");
     }
     team.assert_prints("", "whoami", "login --ldap robert");
 }

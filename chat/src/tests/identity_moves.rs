@@ -46,7 +46,8 @@ fn team(level: u16) -> (World, AccountId) {
     raise(&mut world.state, level);
     must(&mut world, "max", link(1));
     let max = world.id("max");
-    world.state.account_known_mut(max).password_hash = crate::accounts::passwords::NO_PASSWORD.into();
+    world.state.account_known_mut(max).password_hash =
+        crate::accounts::passwords::NO_PASSWORD.into();
     (world, zoe)
 }
 

@@ -34,7 +34,7 @@ pub(crate) const BOT: &str = "deploy";
 /// The channel of the manual's examples.
 pub(crate) const OPS: &str = "#ops";
 /// The channel in which a test waits for the bot to connect.
-const LOBBY: &str = "#lobby";
+pub(crate) const LOBBY: &str = "#lobby";
 
 /// Returns the manual's code block whose first line is a comment with this name.
 pub(crate) fn example(name: &str) -> &'static str {

@@ -10,10 +10,10 @@ use tests::{
 };
 
 use super::{
-    BOT, LOBBY, NODE_CONFIG, OPS, Program, Team,
+    BOT, NODE_CONFIG, OPS, Program, Team,
     bolt::{check_click, check_command, check_mention, message_json},
     example,
-    fixture::MANUAL,
+    fixture::{LOBBY, MANUAL},
 };
 use crate::PROGRAMS;
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
-use crate::output::shell_quoted;
 use crate::{
     ClientError, LdapLogin, LoginResponse,
     app::App,
@@ -13,7 +12,7 @@ use crate::{
     code_input::{self, CodeArgs},
     discovery::discover,
     fields::UserFields,
-    output::visible_line,
+    output::{shell_quoted, visible_line},
     password_input::{self, PasswordArgs},
 };
 

@@ -4,7 +4,8 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    AccountEmail, ClientError, EmailStatus, Finding, MailedLink, app::App, args::Name, output::visible_line,
+    AccountEmail, ClientError, EmailStatus, Finding, MailedLink, app::App, args::Name,
+    output::visible_line,
 };
 
 pub(super) const HELP: &str = "\

@@ -174,7 +174,7 @@ impl From<AuditView> for AuditEntry {
 impl AuditEntry {
     fn with_action(self, action: AuditAction) -> Self {
         match action {
-            AuditAction::RoleSet { role, .. } => self.with_role("role", role.as_str()),
+            AuditAction::RoleSet { role, .. } => self.with_role(role.as_str()),
             AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..self },
             AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..self },
             AuditAction::GuestEndSet { until_us, .. } => {
@@ -190,9 +190,7 @@ impl AuditEntry {
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
             AuditAction::CallUrlSet => Self { act: "call_url", ..self },
             AuditAction::MadePrivate { .. } => Self { act: "make_private", ..self },
-            AuditAction::GuestInviteMade { invite } => {
-                self.with_invite("invite", invite).with_role("invite", "guest")
-            }
+            AuditAction::GuestInviteMade { invite } => self.with_guest_invite(invite),
             AuditAction::InviteMade { invite } => self.with_invite("invite", invite),
             AuditAction::InviteRevoked { invite } => self.with_invite("revoke_invite", invite),
             AuditAction::RegistrationSet { registration } => {
@@ -246,8 +244,12 @@ impl AuditEntry {
         }
     }
 
-    fn with_role(self, act: &'static str, role: &'static str) -> Self {
-        Self { act, role: Some(role), ..self }
+    fn with_role(self, role: &'static str) -> Self {
+        Self { act: "role", role: Some(role), ..self }
+    }
+
+    fn with_guest_invite(self, invite: chat::InviteId) -> Self {
+        Self { role: Some("guest"), ..self.with_invite("invite", invite) }
     }
 
     fn with_rename(self, from: &str, to: &str) -> Self {

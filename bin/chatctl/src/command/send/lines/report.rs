@@ -6,7 +6,11 @@ use indicatif::ProgressBar;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use crate::{ClientError, Message, Stop, StreamEnd, Target, app::App, output::{Output, shell_quoted}};
+use crate::{
+    ClientError, Message, Stop, StreamEnd, Target,
+    app::App,
+    output::{Output, shell_quoted},
+};
 
 /// The result of writing the output.
 #[derive(Debug, Default)]
