@@ -21,7 +21,6 @@
 //! - `findings`: one node's problems show in the status, the metrics and `chatctl` on the others
 //! - `fold_bugs`: a fatal entry, an invalid checkpoint or an unreadable message costs nothing else
 //! - `forks`: a restored disk or a faulty fence forks the history; the two histories are never mixed
-//! - `gateway`: a client protocol other than HTTP
 //! - `import_api`: imports and claim links across a failover, a demotion, a restore and a recovery
 //! - `invalid_input`: invalid input is rejected with a clear message and loses nothing
 //! - `joining`: `setup`, `invite` and `join` build, repair and restore a cluster, also through kills and from a bucket
@@ -75,7 +74,6 @@ mod files;
 mod findings;
 mod fold_bugs;
 mod forks;
-mod gateway;
 mod import_api;
 mod invalid_input;
 mod joining;

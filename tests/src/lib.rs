@@ -14,8 +14,6 @@ pub mod golden;
 pub mod kill9;
 #[cfg(feature = "processes")]
 pub mod lifetime;
-#[cfg(feature = "processes")]
-pub mod line_gateway;
 pub mod mutation;
 #[cfg(feature = "processes")]
 pub mod obedient;

@@ -73,27 +73,12 @@ fn module(path: &str) -> Option<&str> {
     Some(below.split('/').next()?.trim_end_matches(".rs"))
 }
 
-/// Whether this source implements `service::Gateway`.
-fn is_gateway(text: &str) -> bool {
-    text.lines().any(|line| line.starts_with("impl") && line.contains("Gateway for "))
-}
-
-/// A gateway only translates a protocol: it never reads the chat state or builds a command. A gateway is a file
-/// that implements the trait, plus the directory of the same name, or its whole crate if the file is `lib.rs`.
+/// A gateway only translates a protocol: it never reads the chat state or builds a command.
 #[test]
 fn gateways_do_not_bypass_the_service() {
-    let sources = all_sources();
-    let gateways: Vec<&str> = sources
-        .iter()
-        .filter(|(_, text)| is_gateway(text))
-        .map(|(path, _)| path.trim_end_matches(".rs").trim_end_matches("/lib"))
-        .collect();
-    assert!(gateways.contains(&"bin/node/http/src"), "HTTP is among {gateways:?}");
-    for (path, text) in &sources {
-        let mut rests = gateways.iter().filter_map(|gateway| path.strip_prefix(*gateway));
-        if path.contains("/tests") || !rests.any(|rest| rest == ".rs" || rest.starts_with('/')) {
-            continue;
-        }
+    let gateways = ["bin/node/http/src", "bin/node/mcp/src", "bin/node/slack/src"].map(sources);
+    assert!(gateways.iter().all(|files| !files.is_empty()));
+    for (path, text) in gateways.iter().flatten().filter(|(path, _)| !path.contains("/tests")) {
         let code = code_of(text);
         for past in ["chat::State", "chat::Command", "chat::Body"] {
             let named = named_paths("chat", &code);

@@ -5,10 +5,13 @@
 mod word_count;
 
 use std::{
-    env,
+    env, fs,
+    io::Write as _,
+    os::unix::net::UnixListener,
     path::Path,
     process::{ExitCode, Termination as _},
     sync::atomic::{AtomicBool, Ordering},
+    thread,
 };
 
 use chat::{Action, Command, State, TeamAction};
@@ -16,10 +19,10 @@ use chat::{Action, Command, State, TeamAction};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
     cluster::{
-        FATAL_NAME, FEATURE_LEVEL_VAR,
+        ALLOCATIONS_FILE, FATAL_NAME, FEATURE_LEVEL_VAR,
         load_fault::{DAMAGING_TOPIC, LOAD_FAULT_VAR},
     },
-    line_gateway,
+    crash::Allocations,
     power_cuts::ALLOCATED_VAR,
 };
 
@@ -33,6 +36,7 @@ pub(crate) fn main() -> ExitCode {
     if env::var_os(ALLOCATED_VAR).is_some() {
         wal::set_break_even_for_test(0);
     }
+    report_allocations();
     let invoked_as = env::args_os().next().unwrap_or_default();
     match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
         Some("chatctl") => chatctl::main(),
@@ -47,8 +51,23 @@ pub(crate) fn main() -> ExitCode {
         // With this variable, the node behaves like an older release that supports only that feature level.
         _ => match env::var(FEATURE_LEVEL_VAR).ok().and_then(|level| level.parse().ok()) {
             Some(level) => node::main_at(level),
-            None => node::main_with(&line_gateway::gateways),
+            None => node::main(),
         },
+    }
+}
+
+/// If the file [`ALLOCATIONS_FILE`] is beside the node's configuration, replaces it with a socket that responds with the
+/// number of allocations.
+fn report_allocations() {
+    let Some(config) = env::args_os().skip_while(|it| it != "--config").nth(1) else { return };
+    let path = Path::new(&config).with_file_name(ALLOCATIONS_FILE);
+    if fs::remove_file(&path).is_ok() {
+        let listener = UnixListener::bind(path).expect("the node's directory is writable");
+        thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                drop(write!(stream, "{}", Allocations::count()));
+            }
+        });
     }
 }
 

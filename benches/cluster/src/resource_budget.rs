@@ -3,16 +3,12 @@
 //!
 //! Only the tests' build of the node counts its allocations: `--node target/debug/test_tool`.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader, Write as _},
-    net::TcpStream,
-};
+use std::{fs, io, os::unix::net::UnixStream};
 
 use anyhow::{Context as _, Result, ensure};
 use benches::{Threshold::AtMost, is_full_run, report_target};
 use harness::{
-    cluster::Cluster,
+    cluster::{ALLOCATIONS_FILE, Cluster},
     workload::{general, set_up_channel},
 };
 use holdfast_client::Client;
@@ -22,8 +18,6 @@ use crate::kit::build::Build;
 
 /// Heartbeats and reports add to a slow round, so the cheapest round counts.
 const ROUNDS: usize = 4;
-/// The tests' build replaces this empty file with the address of its line-based gateway.
-const GATEWAY_FILE: &str = "line";
 
 /// The nodes' cumulative resource usage.
 #[derive(Default)]
@@ -40,9 +34,8 @@ impl Usage {
     fn by(cluster: &Cluster) -> Result<Self> {
         let mut used = Self::default();
         for id in cluster.ids() {
-            let gateway = fs::read_to_string(cluster.node_dir(id).join(GATEWAY_FILE))?;
-            if !gateway.is_empty() {
-                used.allocations += allocations(&gateway)?;
+            if let Ok(counter) = UnixStream::connect(cluster.node_dir(id).join(ALLOCATIONS_FILE)) {
+                used.allocations += io::read_to_string(counter)?.parse::<u64>()?;
             }
             let process = format!("/proc/{}", cluster.pid(id));
             for task in fs::read_dir(format!("{process}/task"))? {
@@ -56,12 +49,6 @@ impl Usage {
         }
         Ok(used)
     }
-}
-
-fn allocations(gateway: &str) -> Result<u64> {
-    let mut stream = TcpStream::connect(gateway)?;
-    stream.write_all(b"allocated\n")?;
-    Ok(BufReader::new(stream).lines().next().context("the gateway does not respond")??.parse()?)
 }
 
 /// Parses the number on the line that starts with `name`.
@@ -89,7 +76,7 @@ pub(crate) async fn run(build: &Build) -> Result<()> {
     let messages = if is_full_run() { 2_000 } else { 20 };
     let mut cluster = Cluster::init(build.programs, 3);
     for id in cluster.ids() {
-        fs::write(cluster.node_dir(id).join(GATEWAY_FILE), "")?;
+        fs::write(cluster.node_dir(id).join(ALLOCATIONS_FILE), "")?;
     }
     cluster.spawn_all().await;
     let owner = set_up_channel(&cluster).await;

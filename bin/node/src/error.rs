@@ -10,7 +10,6 @@ use engine::{
     config::ConfigError,
     file_error::{FileError, chain},
     history::StateError,
-    service::GatewayError,
     site::site,
     wording,
 };
@@ -90,9 +89,9 @@ pub enum NodeError {
     /// The client API does not start, or failed.
     #[error("client API")]
     Http(#[from] HttpError),
-    /// A gateway failed while the node ran.
+    /// The listener failed while the node ran, or a background task panicked.
     #[error("the node can no longer accept clients")]
-    Gateway(#[source] GatewayError),
+    Task(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// A configuration entry that this version cannot read.
     #[error(
         "cannot decode the configuration in log entry {index} ({reason}): run the same version as the other \
@@ -224,7 +223,7 @@ impl NodeError {
             ) => 4,
             Self::System { .. }
             | Self::Log(_)
-            | Self::Gateway(_)
+            | Self::Task(_)
             | Self::UnreadableConfig { .. }
             | Self::Core(_)
             | Self::Failed(_)

@@ -15,7 +15,7 @@ pub use engine::allocator::Allocator;
 
 pub use self::{
     error::NodeError,
-    program::{main, main_at, main_with},
+    program::{main, main_at},
 };
 
 /// The argument parser, with which a test checks the manual.

@@ -24,18 +24,12 @@ use crate::{
         recover, restore,
     },
     run,
-    run::{Gateways, telemetry},
+    run::telemetry,
 };
 
-/// Runs the program.
+/// Runs the program. The process must exit afterwards.
 #[must_use]
 pub fn main() -> ExitCode {
-    main_with(&|_config| Ok(Vec::new()))
-}
-
-/// Runs the program with additional client gateways. The process must exit afterwards.
-#[must_use]
-pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     let cli = match args::parse() {
         Ok(cli) => cli,
         Err(error) => {
@@ -45,7 +39,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
             return ExitCode::from(code);
         }
     };
-    match command(cli, gateways) {
+    match command(cli) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let mut stderr = io::stderr().lock();
@@ -64,7 +58,7 @@ pub fn main_at(level: u16) -> ExitCode {
     main()
 }
 
-fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
+fn command(cli: Cli) -> Result<(), NodeError> {
     if cli.version {
         return print(&version());
     }
@@ -73,15 +67,11 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
             dev::exit_with_parent()?;
             let config = Config::load(&file)?;
             telemetry::start(config.log);
-            run::run(&config, &|config| {
-                let mut gateways = gateways(config)?;
-                gateways.extend(dev::parent_gateway());
-                Ok(gateways)
-            })
+            run::run(&config, None)
         }
-        (None, Some(Command::Setup(args))) => setup::command(&args, gateways),
+        (None, Some(Command::Setup(args))) => setup::command(&args),
         (None, Some(Command::Invite(args))) => invite::command(&args),
-        (None, Some(Command::Join(args))) => join::command(&args, gateways),
+        (None, Some(Command::Join(args))) => join::command(&args),
         (None, Some(Command::Offsite(command))) => cli::offsite::command(&command),
         (None, Some(Command::Retire(args))) => print(&retire::command(&args)?),
         (None, Some(Command::Init(args))) => print(&init::command(&args)?),
@@ -97,7 +87,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
             print(&cli::second_factor::command(&command)?)
         }
         (None, Some(Command::Install(args))) => print(&install::command(&args)?),
-        (None, Some(Command::Container(args))) => container::command(&args, gateways),
+        (None, Some(Command::Container(args))) => container::command(&args),
         (None, Some(Command::Health(args))) => print(&health::command(&args)?),
         (None, Some(Command::Docs(command))) => man::command(&command),
         (None, None) => Err(NodeError::Usage(format!("nothing to do: see `{PROGRAM} --help`"))),

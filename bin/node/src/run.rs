@@ -37,9 +37,10 @@ use engine::{
     monitor::NodeMonitor,
     search::IndexThread,
     service,
-    service::{DutyOptions, Gateway, GatewayError, Service},
+    service::{DutyOptions, Service},
 };
 use futures_util::FutureExt as _;
+use http_api::HttpError;
 use machine::Chat;
 use replicated_log::{
     Opening, ReplicatedLog, Stopped,
@@ -57,7 +58,11 @@ use self::{
     reload::Reload,
     signals::{SignalAction, Signals},
 };
-use crate::{acme::Acme, error::NodeError};
+use crate::{
+    acme::Acme,
+    cli::{container::LinkPrinter, dev},
+    error::NodeError,
+};
 
 /// Time to wait for a runtime's blocking tasks at exit.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_millis(200);
@@ -65,21 +70,18 @@ const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_millis(200);
 /// A state that differs again within this time after its rebuild is a bug or bad hardware, and ends the process.
 const REBUILD_INTERVAL_MIN: Duration = Duration::from_secs(3_600);
 
-/// Creates the gateways that run in addition to HTTP. Called at every start, including in-process restarts.
-pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, NodeError>;
-
-/// Runs one node in the foreground until it receives a stop signal.
+/// Runs one node in the foreground until it receives a stop signal. `link` prints at every start, also one in this process.
 ///
 /// # Errors
 /// Startup failed, or a fatal error occurred.
-pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+pub(crate) fn run(config: &Config, link: Option<&LinkPrinter>) -> Result<(), NodeError> {
     engine::site::set(config, crate::certs::ca_key_path(config));
     let mut clients = client_runtime()?;
     let mut signals = clients.block_on(async { Signals::listen() })?;
     let mut rebuilt: Option<Instant> = None;
     loop {
         let mut log = None;
-        let result = clients.block_on(serve(config, gateways, &mut signals, &mut log));
+        let result = clients.block_on(serve(config, link, &mut signals, &mut log));
         // In-flight requests must not get a response from a node that has failed.
         clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
         let Err(NodeError::Core(
@@ -124,13 +126,13 @@ fn workers(cpus: usize) -> usize {
 /// Leaves the replicated log in `failed` if that has failed.
 async fn serve(
     config: &Config,
-    gateways: Gateways<'_>,
+    link: Option<&LinkPrinter>,
     signals: &mut Signals,
     failed: &mut Option<ReplicatedLog<Chat>>,
 ) -> Result<(), NodeError> {
     tracing::debug!(data_dir = %config.node.data_dir.display(), "starting");
     boot::check_access(&config.node.data_dir)?;
-    if replicated_log::threads::platform::IS_FALLBACK && !crate::cli::dev::is_child() {
+    if replicated_log::threads::platform::IS_FALLBACK && !dev::is_child() {
         tracing::warn!("only Linux is tested for production: use this system only to try Holdfast");
     }
     let extension = tokio::spawn(systemd::extend_timeout());
@@ -138,7 +140,7 @@ async fn serve(
     if !port::wait_for_addresses(config, signals).await || !join::fetch(config, signals).await? {
         return Ok(());
     }
-    let Some(mut node) = start(config, gateways, signals).await? else {
+    let Some(mut node) = start(config, link, signals).await? else {
         return Ok(());
     };
     extension.abort();
@@ -162,13 +164,11 @@ async fn serve(
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
                 wait_until_free(config.listen.peer).await;
-                let Some(restarted) = start(config, gateways, signals).await? else { return Ok(()) };
+                let Some(restarted) = start(config, link, signals).await? else { return Ok(()) };
                 node = restarted;
             }
-            Some(ended) = node.gateways.join_next() => {
-                if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
-                    return Err(NodeError::Gateway(error));
-                }
+            Some(ended) = node.tasks.join_next() => {
+                ended.map_err(|panic| NodeError::Task(panic.into()))?.map_err(|error| NodeError::Task(error.into()))?;
             }
             action = signals.next() => match action {
                 SignalAction::Stop => break,
@@ -188,11 +188,11 @@ async fn serve(
 /// resumes the work.
 async fn start(
     config: &Config,
-    gateways: Gateways<'_>,
+    link: Option<&LinkPrinter>,
     signals: &mut Signals,
 ) -> Result<Option<Node>, NodeError> {
     tokio::select! {
-        node = Node::start(config, gateways) => node.map(Some),
+        node = Node::start(config, link) => node.map(Some),
         () = signals.stop() => {
             tracing::info!("stop signal received during startup");
             Ok(None)
@@ -210,11 +210,11 @@ struct Node {
     index: IndexThread,
     draining: watch::Sender<bool>,
     close: watch::Sender<bool>,
-    gateways: JoinSet<Result<(), GatewayError>>,
+    tasks: JoinSet<Result<(), HttpError>>,
 }
 
 impl Node {
-    async fn start(config: &Config, gateways: Gateways<'_>) -> Result<Self, NodeError> {
+    async fn start(config: &Config, link: Option<&LinkPrinter>) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
         let monitor = NodeMonitor { metrics: Metrics::new(), clock, timeline: Arc::default() };
         let (genesis, launch) = boot::launch(config, &monitor)?;
@@ -230,7 +230,6 @@ impl Node {
             .await?;
         }
         let listener = http_options::bind(config)?;
-        let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
         let offsite_host = crate::cli::offsite::saved_config::host(config)?;
         let draining = watch::Sender::new(false);
@@ -246,15 +245,16 @@ impl Node {
         outbound_clients::install(outbound_client, config, &service)?;
         let acme = Acme::new(config, &service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
-        let mut gateways = JoinSet::new();
-        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&transport));
-        for gateway in others.into_iter().chain([http]) {
-            gateways.spawn(gateway.serve(service.clone(), close_out.clone()));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(listener.with_peers(&transport).serve(service.clone(), close_out.clone()));
+        dev::report_to_parent(&service);
+        if let Some(link) = link.cloned() {
+            tasks.spawn(link.print_when_ready(service.clone(), close_out.clone()).map(Ok));
         }
         if let Some(acme) = acme {
-            gateways.spawn(acme.run(close_out.clone()).map(Ok));
+            tasks.spawn(acme.run(close_out.clone()).map(Ok));
         }
-        gateways.spawn(service.clone().pace_fan_out(close_out.clone()).map(Ok));
+        tasks.spawn(service.clone().pace_fan_out(close_out.clone()).map(Ok));
         let mail_delay = config.email.as_ref().map(|email| email.delay);
         let duties = DutyOptions {
             push_delay: Some(config.push.delay),
@@ -262,20 +262,20 @@ impl Node {
             alert_delay: mail_delay.and(Some(machine::duties::alerts::DELAY)),
             trusted_downtime: config.timing.trusted_downtime,
         };
-        gateways.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
+        tasks.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
         let backups =
             service.clone().take_scheduled_backups(config.clone(), store, close_out.clone());
-        gateways.spawn(backups.map(Ok));
+        tasks.spawn(backups.map(Ok));
         let offsite = service.clone().take_offsite_backups(offsite_host, close_out.clone());
-        gateways.spawn(offsite.map(Ok));
+        tasks.spawn(offsite.map(Ok));
         let (peers, stop) = (presence_peers.outgoing.clone(), close_out.clone());
-        gateways.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
+        tasks.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
         let data_dir = config.node.data_dir.clone();
-        gateways.spawn(service.clone().finish_move(data_dir, close_out.clone()).map(Ok));
-        gateways.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
+        tasks.spawn(service.clone().finish_move(data_dir, close_out.clone()).map(Ok));
+        tasks.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);
-        Ok(Self { drain, reload, log, service, index, draining, close, gateways })
+        Ok(Self { drain, reload, log, service, index, draining, close, tasks })
     }
 
     /// Transfers leadership, finishes in-flight requests and closes the log.
@@ -285,7 +285,7 @@ impl Node {
         drop(self.index);
         self.log.hand_over(self.drain).await;
         self.close.send_replace(true);
-        let drained = async { while self.gateways.join_next().await.is_some() {} };
+        let drained = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(self.drain, drained).await.is_err() {
             tracing::warn!("some requests did not finish before the drain timeout");
         }

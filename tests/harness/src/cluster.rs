@@ -39,6 +39,8 @@ pub const PASSWORD: &str = "correct horse battery";
 
 /// Environment variable that limits the feature level of the test build of the node.
 pub const FEATURE_LEVEL_VAR: &str = "HOLDFAST_TESTS_LEVEL";
+/// The tests' build of the node replaces this file in its directory with a socket that reports its allocations.
+pub const ALLOCATIONS_FILE: &str = "allocations";
 /// Renaming a channel to this name makes the fold of the test build panic.
 pub const FATAL_NAME: &str = "injected-fault";
 

@@ -27,7 +27,6 @@ mod batch;
 mod context;
 mod error;
 mod features;
-mod gateway;
 mod operations;
 mod point_in_time;
 mod read;
@@ -85,7 +84,6 @@ pub use self::{
         },
         webhooks,
     },
-    gateway::{Gateway, GatewayError},
     operations::{
         backup::{Backup, BackupFailed},
         health::PeerEndpoint,

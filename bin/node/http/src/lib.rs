@@ -68,10 +68,7 @@ use chat::TokenHash;
 use engine::{
     config::{ClientUrl, Limits, size},
     joining::signature::RequestKey,
-    service::{
-        Gateway, GatewayError, RequestContext, Service, concurrency::ConcurrencyLimit,
-        shares::InFlight,
-    },
+    service::{RequestContext, Service, concurrency::ConcurrencyLimit, shares::InFlight},
 };
 use error::ApiError;
 pub use error::HttpError;
@@ -202,13 +199,16 @@ pub fn bind(options: &Options) -> Result<Listener, HttpError> {
     Listener::bind(options)
 }
 
-impl Gateway for Listener {
-    fn serve(
-        self: Box<Self>,
+impl Listener {
+    /// Serves clients until `shutdown` is true and in-flight requests have completed.
+    #[must_use]
+    pub fn serve(
+        self,
         service: Service,
         shutdown: watch::Receiver<bool>,
-    ) -> BoxFuture<'static, Result<(), GatewayError>> {
-        serve(*self, service, shutdown).map_err(Into::into).boxed()
+    ) -> BoxFuture<'static, Result<(), HttpError>> {
+        // Boxed, so that the server is compiled only in this crate.
+        serve(self, service, shutdown).boxed()
     }
 }
 

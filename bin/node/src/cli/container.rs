@@ -31,11 +31,12 @@ use engine::{
 };
 use toml::Value;
 
+pub(crate) use self::single::LinkPrinter;
 use crate::{
     NodeError,
     cli::{args::ContainerArgs, local_http},
     run,
-    run::{Gateways, telemetry},
+    run::telemetry,
 };
 
 /// The mount point of the volume.
@@ -48,7 +49,7 @@ pub(crate) const NODE_DIR: &str = "/etc/holdfast";
 const LEFTOVERS: [&str; 3] = [parts::POINT, parts::PIECES, "genesis.new"];
 
 /// Runs the command.
-pub(crate) fn command(args: &ContainerArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
+pub(crate) fn command(args: &ContainerArgs) -> Result<(), NodeError> {
     let _lock = lock(&args.volume)?;
     let config = match &args.config {
         Some(file) => prepare_member(file, &args.volume)?,
@@ -57,17 +58,13 @@ pub(crate) fn command(args: &ContainerArgs, gateways: Gateways<'_>) -> Result<()
     write_chatctl(&config, &args.volume)?;
     telemetry::start(config.log);
     if args.config.is_some() {
-        return run::run(&config, gateways);
+        return run::run(&config, None);
     }
     // A node must also start on a full disk.
     if let Err(error) = single::update_certificates(&args.volume, &config) {
         tracing::warn!(reason = chain(&error), "cannot renew the node's certificate");
     }
-    run::run(&config, &|config| {
-        let mut gateways = gateways(config)?;
-        gateways.push(Box::new(single::LinkPrinter::new(&args.volume, config)));
-        Ok(gateways)
-    })
+    run::run(&config, Some(&LinkPrinter::new(&args.volume, &config)))
 }
 
 /// The configuration of the node in this container, or of the installed service.

@@ -39,7 +39,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-pub(crate) use self::status::parent_gateway;
+pub(crate) use self::status::report_to_parent;
 use self::{
     api::Api,
     children::Children,

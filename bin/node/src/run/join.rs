@@ -78,13 +78,13 @@ pub(super) async fn serve_not_ready<T>(
     let (close, closed) = watch::channel(false);
     let clients = Metrics::new().clients;
     let listener = http_options::bind(config)?;
-    let gateway =
+    let server =
         tokio::spawn(http_api::serve_not_ready(listener, clients, Arc::clone(waiting), closed));
     systemd::notify(systemd::READY);
     let result = wait.await;
     close.send_replace(true);
-    // The gateway has ended before this returns, so the port is free again.
-    drop(gateway.await);
+    // The server has ended before this returns, so the port is free again.
+    drop(server.await);
     result
 }
 

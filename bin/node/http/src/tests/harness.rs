@@ -13,11 +13,7 @@ use argon2::{
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{Accepted, Action, Body, Command, MessageId, Register, RequestId, Target};
-use engine::{
-    clock::utc::rfc3339,
-    genesis::token_hash,
-    service::{Gateway, GatewayError, Service},
-};
+use engine::{clock::utc::rfc3339, genesis::token_hash, service::Service};
 use futures_util::{SinkExt, StreamExt, stream::FuturesOrdered};
 use reqwest::{Method, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
@@ -39,7 +35,7 @@ pub(super) struct Node {
     pub(super) client: reqwest::Client,
     pub(super) service: Service,
     shutdown: watch::Sender<bool>,
-    served: JoinHandle<Result<(), GatewayError>>,
+    served: JoinHandle<Result<(), crate::HttpError>>,
     pub(super) core: super::fake_core::FakeCore,
 }
 
@@ -99,7 +95,7 @@ impl Node {
         let limits = listener.options().limits;
         let (shutdown, stop) = watch::channel(false);
         let (service, core) = super::fake_core::start(&limits, has_level);
-        let served = tokio::spawn(Box::new(listener).serve(service.clone(), stop));
+        let served = tokio::spawn(listener.serve(service.clone(), stop));
         Self {
             service,
             address,

@@ -13,9 +13,8 @@ use engine::{
     durable_fs::Access,
     file_error::chain,
     seal::SealKey,
-    service::{Gateway, GatewayError, Service},
+    service::Service,
 };
-use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::{
     sync::watch,
     time::{Instant, interval},
@@ -190,21 +189,16 @@ impl LinkPrinter {
         };
         self.print_link(setup.has_owner);
     }
-}
 
-impl Gateway for LinkPrinter {
-    fn serve(
-        self: Box<Self>,
+    /// Prints the link once the node is ready, unless it stops first.
+    pub(crate) async fn print_when_ready(
+        self,
         service: Service,
         mut shutdown: watch::Receiver<bool>,
-    ) -> BoxFuture<'static, Result<(), GatewayError>> {
-        async move {
-            tokio::select! {
-                () = self.run(service) => {}
-                _ = shutdown.wait_for(|is_closing| *is_closing) => {}
-            }
-            Ok(())
+    ) {
+        tokio::select! {
+            () = self.run(service) => {}
+            _ = shutdown.wait_for(|is_closing| *is_closing) => {}
         }
-        .boxed()
     }
 }

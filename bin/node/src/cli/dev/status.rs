@@ -4,11 +4,7 @@
 use std::{collections::BTreeMap, thread, time::Duration};
 
 use election::NodeId;
-use engine::service::{Gateway, GatewayError, Service, TimelineEventKind};
-use futures_util::{
-    FutureExt as _,
-    future::{BoxFuture, ready},
-};
+use engine::service::{Service, TimelineEventKind};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -44,24 +40,12 @@ pub(super) struct ClusterView {
     failover_term: u64,
 }
 
-/// Returns the gateway that reports to the parent, in a child of `node dev`.
-pub(crate) fn parent_gateway() -> Option<Box<dyn Gateway>> {
-    std::env::var_os(PARENT_VARIABLE).map(|_| Box::new(ParentGateway) as Box<dyn Gateway>)
-}
-
-/// Reports the cluster status to the parent until the node stops.
-#[derive(Debug)]
-struct ParentGateway;
-
-impl Gateway for ParentGateway {
-    fn serve(
-        self: Box<Self>,
-        service: Service,
-        _shutdown: watch::Receiver<bool>,
-    ) -> BoxFuture<'static, Result<(), GatewayError>> {
+/// In a child of `node dev`, reports the cluster status to the parent until the node stops.
+pub(crate) fn report_to_parent(service: &Service) {
+    if super::is_child() {
+        let service = service.clone();
         // A dedicated thread, because the write blocks if the parent does not read.
         thread::spawn(move || report_status(&service));
-        ready(Ok(())).boxed()
     }
 }
 

@@ -31,7 +31,7 @@ use crate::{
         node_files::Owner,
         output::print,
     },
-    run::{self, Gateways, telemetry},
+    run::{self, telemetry},
 };
 
 /// The private keys beside a `node.toml`.
@@ -172,7 +172,7 @@ impl Host {
     }
 
     /// Starts the node, and prints `next_steps`. With `--dir`, this process becomes the node.
-    pub(super) fn start(&self, next_steps: &str, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    pub(super) fn start(&self, next_steps: &str) -> Result<(), NodeError> {
         remove_dir(&self.state().join(UNFINISHED))?;
         let config = Config::load(&self.etc().join("node.toml"))?;
         if self.dir.is_some() {
@@ -180,7 +180,7 @@ impl Host {
                 "{next_steps}\nThe node runs in this terminal. To start it again, repeat this command.\n"
             ))?;
             telemetry::start(config.log);
-            return run::run(&config, gateways);
+            return run::run(&config, None);
         }
         let started = Command::new("systemctl").args(["enable", "--now", "holdfast"]).status();
         let action = "run `systemctl`, which starts the installed node";

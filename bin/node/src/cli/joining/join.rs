@@ -34,7 +34,6 @@ use crate::{
     NodeError,
     certs::{format_time, trusts_authority, unix_seconds},
     cli::{init::PlannedNode, install::check_stopped, output::note},
-    run::Gateways,
 };
 
 /// The time within which `invite` must call.
@@ -61,10 +60,7 @@ pub(crate) struct JoinArgs {
 }
 
 /// Runs the command.
-pub(crate) fn command(
-    JoinArgs { host }: &JoinArgs,
-    gateways: Gateways<'_>,
-) -> Result<(), NodeError> {
+pub(crate) fn command(JoinArgs { host }: &JoinArgs) -> Result<(), NodeError> {
     let existing = host.node()?;
     let token = read_token(existing.is_some())?;
     if let Some(config) = &existing {
@@ -76,10 +72,9 @@ pub(crate) fn command(
         }
         if token.as_ref().is_none_or(|token| was_used(token, host)) {
             let (id, name) = (config.node.id, &config.cluster.name);
-            return host.start(
-                &format!("This host already has node {id} of cluster \"{name}\", and keeps it.\n"),
-                gateways,
-            );
+            return host.start(&format!(
+                "This host already has node {id} of cluster \"{name}\", and keeps it.\n"
+            ));
         }
         check_stopped(&config.node.data_dir)?;
         note(&format!(
@@ -96,12 +91,9 @@ pub(crate) fn command(
     channel::block_on(receive(&token, host, CALL_TIMEOUT))?;
     let config = Config::read(&host.etc().join("node.toml"))?;
     let (id, name, url) = (config.node.id, &config.cluster.name, &config.own().client);
-    host.start(
-        &format!(
-            "Joined cluster \"{name}\" as node {id}, at {url}. `invite` reports when it votes.\n"
-        ),
-        gateways,
-    )
+    host.start(&format!(
+        "Joined cluster \"{name}\" as node {id}, at {url}. `invite` reports when it votes.\n"
+    ))
 }
 
 /// Returns `None` for an empty line, and at the end of the input.

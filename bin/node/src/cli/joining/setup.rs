@@ -34,7 +34,6 @@ use crate::{
         public::{PUBLIC_CERT, PUBLIC_KEY, PublicArgs, PublicTls},
         restore::{self, RestoreOptions},
     },
-    run::Gateways,
 };
 
 /// `node setup`
@@ -77,13 +76,13 @@ pub(crate) struct SetupArgs {
 const DOWNLOAD_DIR: &str = "offsite-download";
 
 /// Runs the command.
-pub(crate) fn command(args: &SetupArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
+pub(crate) fn command(args: &SetupArgs) -> Result<(), NodeError> {
     if args.is_move {
-        return args.host.start(&move_node::prepare(&args.host, &args.at)?, gateways);
+        return args.host.start(&move_node::prepare(&args.host, &args.at)?);
     }
     print(&prepare(args)?)?;
     let config = Config::read(&args.host.etc().join("node.toml"))?;
-    args.host.start(&next_steps(&args.host, &config), gateways)
+    args.host.start(&next_steps(&args.host, &config))
 }
 
 /// Creates the node unless it exists, and returns the output.
