@@ -78,9 +78,14 @@ pub(crate) struct Table {
     pub(crate) add_to: fn(Router<Api>) -> Router<Api>,
     #[cfg(test)]
     pub(crate) describe: fn() -> Description,
-    /// The method and path of each route.
-    #[cfg(test)]
-    pub(crate) rows: &'static [(&'static str, &'static str)],
+    pub(crate) rows: &'static [Row],
+}
+
+pub(crate) struct Row {
+    /// In lowercase.
+    pub(crate) method: &'static str,
+    pub(crate) path: &'static str,
+    pub(crate) access: &'static [crate::access::Access],
 }
 
 /// A type-erased handler, so that axum's layers are compiled once instead of once per route.
@@ -97,9 +102,9 @@ impl Handler<Self, Api> for BoxedHandler {
 
 /// Defines a file's `TABLE` from one list of routes. It feeds the router, the OpenAPI document and the tests that
 /// iterate over all routes. A route's doc comment and the arguments in its braces go to `#[utoipa::path]`, which only
-/// tests compile.
+/// tests compile. The flags `[guest, socket]` after its handler are those of [`crate::access::Access`].
 macro_rules! table {
-    ($($(#[doc = $doc:tt])+ $method:ident $path:literal => $handler:ident { $($description:tt)+ })+) => {
+    ($($(#[doc = $doc:tt])+ $method:ident $path:literal => $handler:ident $([$($flag:ident),+])? { $($description:tt)+ })+) => {
         pub(crate) const TABLE: $crate::api::Table = $crate::api::Table {
             add_to: |router| router$(.route($path, axum::routing::$method(
                 $crate::api::BoxedHandler(|request, api| axum::handler::Handler::call($handler, request, api))
@@ -117,8 +122,11 @@ macro_rules! table {
                 struct ApiDoc;
                 <ApiDoc as utoipa::OpenApi>::openapi()
             },
-            #[cfg(test)]
-            rows: &[$((stringify!($method), $path)),+],
+            rows: &[$($crate::api::Row {
+                method: stringify!($method),
+                path: $path,
+                access: &[$($($crate::access::flag!($flag)),+)?],
+            }),+],
         };
     };
 }
@@ -222,5 +230,9 @@ pub(crate) fn description() -> Description {
 /// Method and path of every route.
 #[cfg(test)]
 pub(crate) fn rows() -> impl Iterator<Item = (&'static str, &'static str)> {
-    TABLES.iter().flat_map(|table| table.rows).copied()
+    all_rows().map(|row| (row.method, row.path))
+}
+
+pub(crate) fn all_rows() -> impl Iterator<Item = &'static Row> {
+    TABLES.iter().flat_map(|table| table.rows)
 }

@@ -14,6 +14,7 @@
 //! - All client input is limited (`limits`), and every failure returns the same error object (`error`).
 
 mod acceptor;
+mod access;
 mod address_limit;
 mod api;
 mod auth;
@@ -21,7 +22,6 @@ mod compression;
 mod cookie;
 mod error;
 mod forwarded;
-mod guests;
 mod help;
 mod in_flight;
 mod json;
@@ -361,7 +361,8 @@ async fn admit(State(api): State<Api>, mut request: Request, next: Next) -> Resp
                 client_timeout.min(api.request_timeout)
             });
             let call = api.service.request_context(Instant::now() + timeout);
-            let call = if guests::is_open(&request) { call.open_to_guests() } else { call };
+            let call =
+                if access::is_open_to_guests(&request) { call.open_to_guests() } else { call };
             request.extensions_mut().insert(call.clone());
             let mut response = if node_signature::is_signed(&request) {
                 Box::pin(node_signature::run(&api, request, next)).await.into_response()

@@ -106,7 +106,7 @@ crate::api::table! {
     /// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
     /// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s,
     /// one that sets `coalesce` gets `DigestFrame`s, and one that sends `request` gets `ResponseFrame`s.
-    get "/v1/events" => upgrade {
+    get "/v1/events" => upgrade [guest] {
         tag = "message", security(("token" = []), ()),
         params(wire::EventsQuery),
         responses(

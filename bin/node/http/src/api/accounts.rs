@@ -31,7 +31,7 @@ super::table! {
     }
 
     /// Get your account.
-    get "/v1/me" => me {
+    get "/v1/me" => me [guest, socket] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "Your account", body = Me)),
     }
@@ -40,14 +40,14 @@ super::table! {
     ///
     /// The username cannot be reused. Your messages are either kept without an author or deleted with the account. If a
     /// retry finds that the session has ended, the deletion succeeded.
-    delete "/v1/me" => delete {
+    delete "/v1/me" => delete [guest] {
         tag = "account", operation_id = "delete_account",
         request_body = DeleteAccount,
         responses((status = 204, description = "The account was deleted")),
     }
 
     /// Change your password and end all your other sessions.
-    put "/v1/me/password" => set_password {
+    put "/v1/me/password" => set_password [guest] {
         tag = "account",
         request_body = SetPassword,
         responses((status = 204, description = "The password was changed")),

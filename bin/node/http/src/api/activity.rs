@@ -20,7 +20,7 @@ super::table! {
     ///
     /// Includes mentions by name, `@all`, and replies that notify you as a thread participant, in the conversations
     /// that you are in now. Your own, deleted and hidden messages are omitted.
-    get "/v1/mentions" => mentions {
+    get "/v1/mentions" => mentions [guest] {
         tag = "message", params(Fresh, InboxQuery),
         responses((status = 200, description = "A page of messages", body = Page<Message>)),
     }
@@ -29,7 +29,7 @@ super::table! {
     ///
     /// Covers other people's messages of the last 14 days, in the conversations that you are in now. As in a search, a
     /// page may be short or empty although more follow.
-    get "/v1/keyword-matches" => keyword_matches {
+    get "/v1/keyword-matches" => keyword_matches [guest] {
         tag = "message", params(Fresh, InboxQuery),
         responses((status = 200, description = "A page of messages", body = Page<Message>)),
     }
@@ -38,7 +38,7 @@ super::table! {
     ///
     /// Covers the newest 4,096 messages with reactions, by any author, in the conversations that you have written in
     /// and can still read. There is only one page.
-    get "/v1/me/reactions" => reacted_messages {
+    get "/v1/me/reactions" => reacted_messages [guest] {
         tag = "message", params(Fresh, ReactedQuery),
         responses((status = 200, description = "The messages", body = Page<Message>)),
     }

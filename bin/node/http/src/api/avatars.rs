@@ -19,13 +19,13 @@ super::table! {
     ///
     /// The file must be one that you have fully uploaded and not attached to a message: a PNG, JPEG, GIF, WebP or AVIF
     /// image of at most 60 KiB. It becomes visible to the whole team and no longer counts as an uploaded file.
-    put "/v1/me/picture" => set_avatar {
+    put "/v1/me/picture" => set_avatar [guest] {
         tag = "account", operation_id = "set_picture", request_body = SetImage,
         responses((status = 200, description = "The updated account", body = Me)),
     }
 
     /// Remove your avatar. Succeeds if you have none.
-    delete "/v1/me/picture" => remove_avatar {
+    delete "/v1/me/picture" => remove_avatar [guest] {
         tag = "account", operation_id = "remove_picture",
         responses((status = 200, description = "The updated account", body = Me)),
     }

@@ -31,7 +31,7 @@ super::table! {
     }
 
     /// List channels by name: all public channels, and the private channels you belong to.
-    get "/v1/channels" => list {
+    get "/v1/channels" => list [guest, socket] {
         tag = "channel", operation_id = "channels",
         params(Fresh, Listing),
         responses((status = 200, description = "A page of channels", body = Page<Channel>)),
@@ -53,7 +53,7 @@ super::table! {
     }
 
     /// Get a channel.
-    get "/v1/channels/{name}" => get_channel {
+    get "/v1/channels/{name}" => get_channel [guest, socket] {
         tag = "channel", operation_id = "channel",
         params(("name" = schema::Name, Path), Fresh),
         responses((status = 200, description = "The channel", body = Channel)),
@@ -98,14 +98,14 @@ super::table! {
     }
 
     /// Leave a channel. A private channel is deleted when its last member leaves.
-    post "/v1/channels/{name}/leave" => leave {
+    post "/v1/channels/{name}/leave" => leave [guest] {
         tag = "channel",
         params(("name" = schema::Name, Path)),
         responses((status = 204, description = "You left the channel")),
     }
 
     /// List the members of a channel.
-    get "/v1/channels/{name}/members" => members {
+    get "/v1/channels/{name}/members" => members [guest] {
         tag = "channel",
         params(("name" = schema::Name, Path), Fresh, Paging),
         responses((status = 200, description = "A page of members", body = Page<MemberItem>)),

@@ -14,14 +14,14 @@ super::table! {
     /// Close a direct conversation until its next message.
     ///
     /// It stays in `GET /v1/conversations`, with `closed`, and its read marker does not move. Requires feature level 17.
-    put "/v1/direct/{user}/closed" => close_direct {
+    put "/v1/direct/{user}/closed" => close_direct [guest] {
         tag = "message",
         params(("user" = schema::Name, Path)),
         responses((status = 204, description = "The conversation is closed")),
     }
 
     /// Reopen a direct conversation. Succeeds if it is open.
-    delete "/v1/direct/{user}/closed" => reopen_direct {
+    delete "/v1/direct/{user}/closed" => reopen_direct [guest] {
         tag = "message",
         params(("user" = schema::Name, Path)),
         responses((status = 204, description = "The conversation is open")),
@@ -30,14 +30,14 @@ super::table! {
     /// Close a group DM until its next message.
     ///
     /// Any other channel is refused with `not_closable`. Requires feature level 17.
-    put "/v1/channels/{name}/closed" => close_group {
+    put "/v1/channels/{name}/closed" => close_group [guest] {
         tag = "message",
         params(("name" = schema::Name, Path)),
         responses((status = 204, description = "The group DM is closed")),
     }
 
     /// Reopen a group DM. Succeeds if it is open.
-    delete "/v1/channels/{name}/closed" => reopen_group {
+    delete "/v1/channels/{name}/closed" => reopen_group [guest] {
         tag = "message",
         params(("name" = schema::Name, Path)),
         responses((status = 204, description = "The group DM is open")),

@@ -26,7 +26,7 @@ super::table! {
     }
 
     /// Get the cluster status as this node sees it. Works without a quorum.
-    get "/v1/cluster" => status {
+    get "/v1/cluster" => status [guest, socket] {
         tag = "node",
         responses((status = 200, description = "The cluster status", body = ClusterView)),
     }

@@ -27,7 +27,7 @@ super::table! {
     /// Get a URL from which a browser can download one file without a token.
     ///
     /// The URL works on every node for ten minutes, while your session lasts and you may read the file.
-    get "/v1/files/{id}/ticket" => create_ticket {
+    get "/v1/files/{id}/ticket" => create_ticket [guest] {
         tag = "file", operation_id = "download_ticket",
         params(("id" = schema::DecimalId, Path), Fresh),
         responses((status = 200, description = "The URL", body = DownloadTicket)),
@@ -36,7 +36,7 @@ super::table! {
     /// Download a file or a byte range with a ticket.
     ///
     /// Every file is served as a download. Audio and video keep their content type, so that a page can play them.
-    get "/v1/files/{id}/download" => download {
+    get "/v1/files/{id}/download" => download [guest] {
         tag = "file", operation_id = "download_with_ticket", security(()),
         params(("id" = schema::DecimalId, Path), TicketQuery),
         responses(

@@ -16,7 +16,7 @@ use crate::{request::Fresh, schema};
 
 super::table! {
     /// Get your e-mail address and settings.
-    get "/v1/me/email" => own_email {
+    get "/v1/me/email" => own_email [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "Your address and settings", body = OwnEmail)),
     }
@@ -24,25 +24,25 @@ super::table! {
     /// Add or change your e-mail address.
     ///
     /// The address gets a link that works for a day. It becomes yours when you confirm it, and your old one is told.
-    put "/v1/me/email" => set_email {
+    put "/v1/me/email" => set_email [guest] {
         tag = "account", request_body = SetEmail,
         responses((status = 204, description = "The link is on its way")),
     }
 
     /// Turn your e-mail notifications on or off.
-    patch "/v1/me/email" => change_email {
+    patch "/v1/me/email" => change_email [guest] {
         tag = "account", request_body = ChangeEmail,
         responses((status = 204, description = "The setting was changed")),
     }
 
     /// Remove your e-mail address, and revoke the links that were mailed to you.
-    delete "/v1/me/email" => remove_email {
+    delete "/v1/me/email" => remove_email [guest] {
         tag = "account", request_body = RemoveEmail,
         responses((status = 204, description = "You have no address")),
     }
 
     /// Confirm your e-mail address with the link that it got.
-    post "/v1/me/email/confirm" => confirm_email {
+    post "/v1/me/email/confirm" => confirm_email [guest] {
         tag = "account", request_body = ConfirmEmail,
         responses((status = 204, description = "The address is yours")),
     }

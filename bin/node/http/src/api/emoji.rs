@@ -19,7 +19,7 @@ use crate::{
 
 super::table! {
     /// List custom emoji by name.
-    get "/v1/emoji" => list_emoji {
+    get "/v1/emoji" => list_emoji [guest] {
         tag = "emoji", operation_id = "emoji", params(Fresh),
         responses((status = 200, description = "All custom emoji", body = AllEmoji)),
     }

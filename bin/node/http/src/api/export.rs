@@ -46,7 +46,7 @@ super::table! {
     /// group DMs and private channels, and your own messages in public channels. It never shows an earlier state.
     ///
     /// An account runs one export at a time. If an export fails, the response is aborted and is not a valid zip.
-    get "/v1/me/export" => export_personal {
+    get "/v1/me/export" => export_personal [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
     }

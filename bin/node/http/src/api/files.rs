@@ -48,7 +48,7 @@ super::table! {
     ///
     /// With `Upload-Length`, this creates a resumable upload; send its chunks with `PATCH` to any node. Without it, the
     /// request body is the file, and a retry with the same `Idempotency-Key` resumes where the upload stopped.
-    post "/v1/files" => create_upload {
+    post "/v1/files" => create_upload [guest] {
         tag = "file", operation_id = "begin_file",
         params(
             ("Upload-Length" = Option<schema::FileBytes>, Header),
@@ -78,7 +78,7 @@ super::table! {
     ///
     /// Images (PNG, JPEG, GIF, WebP, AVIF) are served inline with their content type; all other files are served as
     /// downloads. `HEAD` returns the progress of an upload.
-    get "/v1/files/{id}" => download {
+    get "/v1/files/{id}" => download [guest] {
         tag = "file", operation_id = "file",
         params(("id" = schema::DecimalId, Path), Fresh),
         responses(
@@ -95,7 +95,7 @@ super::table! {
     /// Upload the next chunk of a file.
     ///
     /// `Upload-Offset` must equal the number of bytes received so far, which `HEAD` returns.
-    patch "/v1/files/{id}" => upload_chunk {
+    patch "/v1/files/{id}" => upload_chunk [guest] {
         tag = "file", operation_id = "go_on_with_file",
         params(("id" = schema::DecimalId, Path), ("Upload-Offset" = u64, Header)),
         responses(
@@ -105,7 +105,7 @@ super::table! {
     }
 
     /// Delete an upload that is not attached to a message.
-    delete "/v1/files/{id}" => delete_upload {
+    delete "/v1/files/{id}" => delete_upload [guest] {
         tag = "file", operation_id = "give_up_file",
         params(("id" = schema::DecimalId, Path)),
         responses(
@@ -115,7 +115,7 @@ super::table! {
     }
 
     /// Get a file's thumbnail, as supplied by its uploader.
-    get "/v1/files/{id}/preview" => thumbnail {
+    get "/v1/files/{id}/preview" => thumbnail [guest] {
         tag = "file", operation_id = "preview",
         params(("id" = schema::DecimalId, Path), Fresh),
         responses((status = 200, description = "The thumbnail", body = String, content_type = "image/*")),
@@ -125,7 +125,7 @@ super::table! {
     ///
     /// The body is a PNG, JPEG, GIF, WebP or AVIF image of at most 60 KiB, with a matching `Content-Type`. Only the
     /// first thumbnail is kept.
-    put "/v1/files/{id}/preview" => add_thumbnail {
+    put "/v1/files/{id}/preview" => add_thumbnail [guest] {
         tag = "file", operation_id = "add_preview",
         params(("id" = schema::DecimalId, Path)),
         request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),

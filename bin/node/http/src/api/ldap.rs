@@ -18,7 +18,7 @@ super::table! {
     /// Sign in with a name and password from the LDAP directory.
     ///
     /// The purposes `link` and `confirm` need a login session. A ticket in the response is for `POST /v1/sso/verify`.
-    post "/v1/ldap/login" => login {
+    post "/v1/ldap/login" => login [guest] {
         tag = "account", operation_id = "ldap_login", security(()),
         request_body = LdapLogin,
         responses(

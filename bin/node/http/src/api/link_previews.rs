@@ -15,7 +15,7 @@ use crate::{
 
 super::table! {
     /// Remove the link previews of one of your messages. An edit does not bring them back.
-    delete "/v1/messages/{id}/previews" => remove_previews {
+    delete "/v1/messages/{id}/previews" => remove_previews [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 200, description = "The updated message", body = Message)),

@@ -28,7 +28,7 @@ use crate::{
 
 super::table! {
     /// Send a message.
-    post "/v1/messages" => send {
+    post "/v1/messages" => send [guest] {
         tag = "message",
         request_body = SendMessage,
         responses(
@@ -38,7 +38,7 @@ super::table! {
     }
 
     /// Get a message of one of your conversations, or of a public channel.
-    get "/v1/messages/{id}" => get_message {
+    get "/v1/messages/{id}" => get_message [guest] {
         tag = "message", operation_id = "message",
         params(("id" = schema::DecimalId, Path), Fresh, FormatQuery),
         responses((status = 200, description = "The message", body = Message)),
@@ -47,14 +47,14 @@ super::table! {
     /// Get the syntax highlighting of a message.
     ///
     /// Returns one list of tokens for each `code_block` of the message's `rich` tree, in order.
-    get "/v1/messages/{id}/highlights" => highlights {
+    get "/v1/messages/{id}/highlights" => highlights [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path), Fresh),
         responses((status = 200, description = "The code blocks", body = Page<HighlightedCode>)),
     }
 
     /// Edit one of your messages. A message can be edited any number of times until it is deleted.
-    patch "/v1/messages/{id}" => edit {
+    patch "/v1/messages/{id}" => edit [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         request_body = EditMessage,
@@ -65,7 +65,7 @@ super::table! {
     ///
     /// Your own message is deleted for everyone; another user's message is hidden only for you. The message keeps its
     /// `seq`. Deleting it again succeeds.
-    delete "/v1/messages/{id}" => delete {
+    delete "/v1/messages/{id}" => delete [guest] {
         tag = "message", operation_id = "delete_message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 200, description = "The deleted message", body = Message)),
@@ -81,7 +81,7 @@ super::table! {
     }
 
     /// Parse a text as a message, without sending it.
-    post "/v1/preview" => preview {
+    post "/v1/preview" => preview [guest] {
         tag = "message", operation_id = "preview_message", request_body = PreviewText,
         responses((status = 200, description = "The parsed text", body = Preview)),
     }

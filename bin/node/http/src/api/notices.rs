@@ -18,14 +18,14 @@ super::table! {
     /// List a channel's latest 100 changes of members and settings, oldest first.
     ///
     /// A channel with more than 100 members gets no notices about them. Notices expire with the channel's messages.
-    get "/v1/channels/{name}/notices" => notices {
+    get "/v1/channels/{name}/notices" => notices [guest, socket] {
         tag = "channel",
         params(("name" = schema::Name, Path), Fresh),
         responses((status = 200, description = "The notices", body = Page<Notice>)),
     }
 
     /// List the latest 20 channels that others have added you to, newest first, without those that you have left.
-    get "/v1/me/additions" => additions {
+    get "/v1/me/additions" => additions [guest] {
         tag = "channel", params(Fresh),
         responses((status = 200, description = "The additions", body = Page<Addition>)),
     }

@@ -14,13 +14,13 @@ use crate::{
 
 super::table! {
     /// Pause or resume your notifications. Others see a pause as `paused_until`.
-    put "/v1/me/pause" => pause_notifications {
+    put "/v1/me/pause" => pause_notifications [guest] {
         tag = "account", request_body = PauseNotifications,
         responses((status = 204, description = "The pause was set")),
     }
 
     /// Replace your keywords. The preference `keywords` has them, separated by commas.
-    put "/v1/me/keywords" => set_keywords {
+    put "/v1/me/keywords" => set_keywords [guest] {
         tag = "account", request_body = SetKeywords,
         responses((status = 204, description = "The keywords were set")),
     }

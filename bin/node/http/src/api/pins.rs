@@ -21,28 +21,28 @@ use crate::{
 
 super::table! {
     /// List all pinned messages of a channel, by ascending `seq`.
-    get "/v1/channels/{name}/pins" => channel_pins {
+    get "/v1/channels/{name}/pins" => channel_pins [guest] {
         tag = "message",
         params(("name" = schema::Name, Path), Fresh, FormatQuery),
         responses((status = 200, description = "The pinned messages", body = Page<Message>)),
     }
 
     /// List all pinned messages of a direct conversation, by ascending `seq`.
-    get "/v1/direct/{user}/pins" => direct_pins {
+    get "/v1/direct/{user}/pins" => direct_pins [guest] {
         tag = "message",
         params(("user" = schema::Name, Path), Fresh, FormatQuery),
         responses((status = 200, description = "The pinned messages", body = Page<Message>)),
     }
 
     /// Pin a message for everyone in its conversation. Succeeds if it is already pinned.
-    put "/v1/messages/{id}/pin" => pin {
+    put "/v1/messages/{id}/pin" => pin [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 200, description = "The updated message", body = Message)),
     }
 
     /// Unpin a message. Succeeds if it is not pinned.
-    delete "/v1/messages/{id}/pin" => unpin {
+    delete "/v1/messages/{id}/pin" => unpin [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 200, description = "The updated message", body = Message)),

@@ -19,13 +19,13 @@ use crate::{
 
 super::table! {
     /// List your preferences, which are shared between your devices.
-    get "/v1/me/preferences" => preferences {
+    get "/v1/me/preferences" => preferences [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "All your preferences", body = Preferences)),
     }
 
     /// Set several preferences, all or none.
-    patch "/v1/me/preferences" => set_preferences {
+    patch "/v1/me/preferences" => set_preferences [guest] {
         tag = "account", request_body = SetPreferences,
         responses((status = 204, description = "The preferences were saved")),
     }
@@ -34,7 +34,7 @@ super::table! {
     ///
     /// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
     /// id, `notify` (the level of channels without a `notify:ID`), and `quiet` (quiet hours, such as `22:00-07:00`).
-    put "/v1/me/preferences/{key}" => set_preference {
+    put "/v1/me/preferences/{key}" => set_preference [guest] {
         tag = "account", request_body = SetPreference,
         params(("key" = schema::PreferenceKey, Path, description = "The preference key")),
         responses((status = 204, description = "The preference was saved")),

@@ -13,7 +13,7 @@ super::table! {
     /// Get whether users are online, away or offline.
     ///
     /// Presence is not in the log, so it is always the current one. Unknown names are omitted.
-    get "/v1/presence" => presence {
+    get "/v1/presence" => presence [guest] {
         tag = "account", params(Fresh, PresenceQuery),
         responses((status = 200, description = "The users, in the given order", body = Page<UserPresence>)),
     }

@@ -22,7 +22,7 @@ use crate::{
 
 super::table! {
     /// Update your display name, status, job title or time zone.
-    patch "/v1/me" => set_profile {
+    patch "/v1/me" => set_profile [guest] {
         tag = "account", request_body = SetProfile,
         responses((status = 200, description = "The updated account", body = Me)),
     }

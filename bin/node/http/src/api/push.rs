@@ -25,7 +25,7 @@ use crate::{
 
 super::table! {
     /// Get the team's push settings and the key that browsers subscribe with.
-    get "/v1/push" => push_status {
+    get "/v1/push" => push_status [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "The push settings", body = PushStatus)),
     }
@@ -33,19 +33,19 @@ super::table! {
     /// Send push notifications to a device until this session ends.
     ///
     /// A request with a known endpoint updates that device.
-    post "/v1/me/push" => add_push_device {
+    post "/v1/me/push" => add_push_device [guest] {
         tag = "account", request_body = NewPushDevice,
         responses((status = 200, description = "The device", body = PushDevice)),
     }
 
     /// List your devices that receive push notifications, oldest first.
-    get "/v1/me/push" => push_devices {
+    get "/v1/me/push" => push_devices [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "All devices", body = Page<PushDevice>)),
     }
 
     /// Stop push notifications to one of your devices.
-    delete "/v1/me/push/{id}" => remove_push_device {
+    delete "/v1/me/push/{id}" => remove_push_device [guest] {
         tag = "account",
         params(("id" = schema::DecimalId, Path, description = "The device's id")),
         responses((status = 204, description = "The device was removed")),
@@ -54,7 +54,7 @@ super::table! {
     /// Send a test notification to one of your devices.
     ///
     /// It is sent once per request, and ignores quiet hours.
-    post "/v1/me/push/{id}/test" => test_push_device {
+    post "/v1/me/push/{id}/test" => test_push_device [guest] {
         tag = "account",
         params(("id" = schema::DecimalId, Path, description = "The device's id")),
         responses((status = 204, description = "The push service accepted the notification")),

@@ -15,14 +15,14 @@ super::table! {
     /// Add a reaction to a message.
     ///
     /// The emoji in the path is percent-encoded UTF-8. Adding the same reaction again succeeds.
-    put "/v1/messages/{id}/reactions/{emoji}" => react {
+    put "/v1/messages/{id}/reactions/{emoji}" => react [guest, socket] {
         tag = "message",
         params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
         responses((status = 200, description = "The updated message", body = Message)),
     }
 
     /// Remove your reaction from a message. Succeeds if there is none.
-    delete "/v1/messages/{id}/reactions/{emoji}" => remove_reaction {
+    delete "/v1/messages/{id}/reactions/{emoji}" => remove_reaction [guest, socket] {
         tag = "message", operation_id = "take_back",
         params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
         responses((status = 200, description = "The updated message", body = Message)),

@@ -19,7 +19,7 @@ use crate::{
 
 super::table! {
     /// Mark a channel as read up to a message. The read marker never moves back.
-    post "/v1/channels/{name}/read" => mark_channel {
+    post "/v1/channels/{name}/read" => mark_channel [guest, socket] {
         tag = "message",
         params(("name" = schema::Name, Path)),
         request_body = MarkRead,
@@ -27,7 +27,7 @@ super::table! {
     }
 
     /// Mark a direct conversation as read up to a message. The read marker never moves back.
-    post "/v1/direct/{user}/read" => mark_direct {
+    post "/v1/direct/{user}/read" => mark_direct [guest, socket] {
         tag = "message",
         params(("user" = schema::Name, Path)),
         request_body = MarkRead,
@@ -35,14 +35,14 @@ super::table! {
     }
 
     /// Mark a message and all later ones in its conversation as unread. This moves the read marker back.
-    post "/v1/messages/{id}/unread" => unread {
+    post "/v1/messages/{id}/unread" => unread [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The messages are marked as unread")),
     }
 
     /// Mark all your conversations and followed threads as read.
-    post "/v1/read-all" => mark_all {
+    post "/v1/read-all" => mark_all [guest] {
         tag = "message",
         responses((status = 204, description = "Everything is marked as read")),
     }

@@ -18,20 +18,20 @@ use crate::{
 
 super::table! {
     /// List your saved messages that you can still read, newest first.
-    get "/v1/me/saved" => saved {
+    get "/v1/me/saved" => saved [guest] {
         tag = "message", params(Fresh, InboxQuery),
         responses((status = 200, description = "A page of messages", body = Page<Message>)),
     }
 
     /// Add a message to your private list of saved messages. Succeeds if it is already saved.
-    put "/v1/messages/{id}/saved" => save {
+    put "/v1/messages/{id}/saved" => save [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The message is saved")),
     }
 
     /// Remove a message from your saved messages. Succeeds if it is not saved.
-    delete "/v1/messages/{id}/saved" => unsave {
+    delete "/v1/messages/{id}/saved" => unsave [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The message is not saved")),

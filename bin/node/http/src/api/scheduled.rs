@@ -22,14 +22,14 @@ use crate::{request::Fresh, schema};
 
 super::table! {
     /// List your scheduled messages and reminders by time. A message leaves the list when it is posted.
-    get "/v1/scheduled" => scheduled {
+    get "/v1/scheduled" => scheduled [guest] {
         tag = "message",
         params(Fresh),
         responses((status = 200, description = "All items", body = Page<ScheduledItem>)),
     }
 
     /// Schedule a message, or without `to` a reminder.
-    post "/v1/scheduled" => schedule {
+    post "/v1/scheduled" => schedule [guest] {
         tag = "message", request_body = NewScheduled,
         responses((status = 201, description = "The id", body = ScheduledId)),
     }
@@ -37,21 +37,21 @@ super::table! {
     /// Replace an item's text and time. One that has ended is pending again.
     ///
     /// Without `every`, a reminder that repeats keeps its days and its time zone.
-    put "/v1/scheduled/{id}" => reschedule {
+    put "/v1/scheduled/{id}" => reschedule [guest] {
         tag = "message", request_body = Reschedule,
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The item was changed")),
     }
 
     /// Cancel a pending item, or delete one that has ended.
-    delete "/v1/scheduled/{id}" => cancel_scheduled {
+    delete "/v1/scheduled/{id}" => cancel_scheduled [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The item was deleted")),
     }
 
     /// Send a scheduled message now, also one that has failed or is held. It is posted once, within a second.
-    post "/v1/scheduled/{id}/send" => send_scheduled {
+    post "/v1/scheduled/{id}/send" => send_scheduled [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The message is due")),

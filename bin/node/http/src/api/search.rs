@@ -23,7 +23,7 @@ super::table! {
     /// Searches the messages and file names in your conversations and all public channels, newest first. A page may
     /// have fewer items than requested, or none, and still have a `next` cursor. Only a page without `next` is the last
     /// one.
-    get "/v1/search" => search {
+    get "/v1/search" => search [guest] {
         tag = "message", params(Fresh, SearchQuery),
         responses((status = 200, description = "A page of results", body = Page<SearchResult>)),
     }

@@ -20,7 +20,7 @@ use crate::{
 
 super::table! {
     /// Get your sign-in methods.
-    get "/v1/me/security" => security {
+    get "/v1/me/security" => security [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "Your sign-in methods", body = Security)),
     }
@@ -29,7 +29,7 @@ super::table! {
     ///
     /// Nothing changes until this session confirms the seed with `PUT /v1/me/totp`. To replace an existing factor, pass
     /// one of its codes. A retry with the same idempotency key returns the same seed.
-    post "/v1/me/totp" => begin_totp {
+    post "/v1/me/totp" => begin_totp [guest] {
         tag = "account", request_body = ChangeTotp,
         responses((status = 200, description = "The seed for an authenticator app", body = TotpSeed)),
     }
@@ -37,19 +37,19 @@ super::table! {
     /// Turn two-factor authentication on with the first code of the new seed.
     ///
     /// Your other sessions end. A retry with the same idempotency key returns the same recovery codes.
-    put "/v1/me/totp" => confirm_totp {
+    put "/v1/me/totp" => confirm_totp [guest] {
         tag = "account", request_body = ConfirmTotp,
         responses((status = 200, description = "Your recovery codes", body = RecoveryCodes)),
     }
 
     /// Turn two-factor authentication off, unless the team requires it.
-    delete "/v1/me/totp" => disable_totp {
+    delete "/v1/me/totp" => disable_totp [guest] {
         tag = "account", request_body = ChangeTotp,
         responses((status = 204, description = "Two-factor authentication is off")),
     }
 
     /// Replace all your recovery codes.
-    post "/v1/me/totp/recovery-codes" => replace_recovery_codes {
+    post "/v1/me/totp/recovery-codes" => replace_recovery_codes [guest] {
         tag = "account", request_body = ChangeTotp,
         responses((status = 200, description = "Your new recovery codes", body = RecoveryCodes)),
     }

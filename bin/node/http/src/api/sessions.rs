@@ -33,7 +33,7 @@ super::table! {
     }
 
     /// Log out, ending the current session.
-    post "/v1/logout" => logout {
+    post "/v1/logout" => logout [guest] {
         tag = "account",
         responses((status = 204, description = "The session has ended")),
     }
@@ -43,19 +43,19 @@ super::table! {
     /// The token has the same permissions as its session and stops working when the session ends. The web client served
     /// by this host may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
     /// clients use a bearer token.
-    post "/v1/token" => token {
+    post "/v1/token" => token [guest, socket] {
         tag = "account",
         responses((status = 200, description = "The token", body = ShortToken)),
     }
 
     /// List all your sessions, oldest first.
-    get "/v1/me/sessions" => sessions {
+    get "/v1/me/sessions" => sessions [guest] {
         tag = "account", params(Fresh),
         responses((status = 200, description = "Your sessions", body = Page<Session>)),
     }
 
     /// End one of your sessions.
-    delete "/v1/me/sessions/{id}" => end_session {
+    delete "/v1/me/sessions/{id}" => end_session [guest] {
         tag = "account",
         params(("id" = schema::DecimalId, Path, description = "The session id")),
         responses((status = 204, description = "The session has ended")),

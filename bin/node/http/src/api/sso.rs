@@ -29,7 +29,7 @@ super::table! {
     /// Begin a sign-in at the single sign-on provider.
     ///
     /// Keep the ticket and send the browser to the URL. The purposes `link` and `confirm` need a login session.
-    post "/v1/sso/start" => start {
+    post "/v1/sso/start" => start [guest] {
         tag = "account", operation_id = "start_sso", security(()),
         request_body = StartSso,
         responses(
@@ -60,14 +60,14 @@ super::table! {
     }
 
     /// Unlink your identity at the single sign-on provider. You must be able to log in with a password.
-    delete "/v1/me/identity" => unlink {
+    delete "/v1/me/identity" => unlink [guest] {
         tag = "account", operation_id = "unlink_identity",
         request_body = UnlinkIdentity,
         responses((status = 204, description = "The identity was unlinked")),
     }
 
     /// Open a session of your account for a program that chose its own token, such as `chatctl login --sso`.
-    post "/v1/me/approvals" => approve {
+    post "/v1/me/approvals" => approve [guest] {
         tag = "account", operation_id = "approve_session",
         request_body = ApproveSession,
         responses((status = 200, description = "The token now opens a session", body = Approved)),

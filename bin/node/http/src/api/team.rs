@@ -30,7 +30,7 @@ super::table! {
     ///
     /// An invite adds you to its channels, and counts as used only if you joined one. The unused owner token makes you
     /// an owner.
-    post "/v1/me/invites" => accept_invite {
+    post "/v1/me/invites" => accept_invite [guest] {
         tag = "account", request_body = AcceptInvite,
         responses((status = 200, description = "Your role and the invite's channels", body = AcceptedInvite)),
     }

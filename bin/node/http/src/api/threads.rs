@@ -25,7 +25,7 @@ use crate::{
 
 super::table! {
     /// List the threads that you follow, most recently active first.
-    get "/v1/threads" => list {
+    get "/v1/threads" => list [guest] {
         tag = "message", operation_id = "threads", params(Fresh, ThreadsQuery),
         responses((status = 200, description = "A page of threads", body = Page<Thread>)),
     }
@@ -33,7 +33,7 @@ super::table! {
     /// Mark a followed thread as read up to a reply. The read marker never moves back.
     ///
     /// Does nothing if you do not follow the thread.
-    post "/v1/threads/{id}/read" => mark_thread {
+    post "/v1/threads/{id}/read" => mark_thread [guest, socket] {
         tag = "message",
         params(("id" = schema::DecimalId, Path, description = "The id of any message of the thread")),
         request_body = MarkRead,
@@ -43,7 +43,7 @@ super::table! {
     /// Mark a reply and all later ones as unread in their thread, and follow it.
     ///
     /// The conversation's read marker stays. Requires feature level 18.
-    post "/v1/threads/{id}/unread" => mark_thread_unread {
+    post "/v1/threads/{id}/unread" => mark_thread_unread [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path, description = "The id of the reply, or of the root for all replies")),
         responses((status = 204, description = "The replies are marked as unread")),
@@ -52,14 +52,14 @@ super::table! {
     /// Follow the thread that a message is in or would start. Its existing replies count as read.
     ///
     /// Succeeds if you already follow it.
-    put "/v1/messages/{id}/follow" => follow {
+    put "/v1/messages/{id}/follow" => follow [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "You follow the thread")),
     }
 
     /// Unfollow the thread that a message is in. Succeeds if you do not follow it.
-    delete "/v1/messages/{id}/follow" => unfollow {
+    delete "/v1/messages/{id}/follow" => unfollow [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "You do not follow the thread")),

@@ -23,7 +23,7 @@ use crate::{
 
 super::table! {
     /// List users by username, including deleted accounts. A guest gets only the people in their conversations.
-    get "/v1/users" => users {
+    get "/v1/users" => users [guest, socket] {
         tag = "account", params(Fresh, UsersQuery),
         responses((status = 200, description = "A page of users", body = Page<UserItem>)),
     }

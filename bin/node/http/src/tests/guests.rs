@@ -6,7 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::harness::{Node, OWNER_TOKEN, PASSWORD, eventually, recv_frame, recv_until_close};
-use crate::{guests::ROUTES, openapi};
+use crate::{access::Access, openapi};
 
 async fn register(node: &Node, name: &str, invite: &Value) -> super::harness::TestResponse {
     node.call(
@@ -39,11 +39,11 @@ async fn team(until: Option<jiff::Timestamp>) -> (Node, String, String) {
 #[tokio::test]
 async fn every_route_that_is_not_declared_fit_for_guests_refuses_them() {
     let (node, _, gus) = team(None).await;
-    let (document, mut listed) = (openapi::document(), 0);
+    let (document, open, mut listed) = (openapi::document(), Access::Guest.routes(), 0);
     for (path, operations) in document["paths"].as_object().unwrap() {
         for (method, operation) in operations.as_object().unwrap() {
             let method = method.to_uppercase();
-            if ROUTES.contains(&(&method, path)) {
+            if open.contains(&(method.clone(), path)) {
                 listed += 1;
             } else if operation["security"] != json!([{}]) {
                 let filled =
@@ -57,7 +57,7 @@ async fn every_route_that_is_not_declared_fit_for_guests_refuses_them() {
             }
         }
     }
-    assert_eq!(listed, ROUTES.len(), "a listed route does not exist");
+    assert_eq!(listed, open.len(), "an open route is not in the document");
 }
 
 #[tokio::test]

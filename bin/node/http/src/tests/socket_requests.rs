@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{
-    super::{Options, api, limits, ws::requests::ROUTES},
+    super::{Options, limits},
     fresh_key,
     harness::{Node, Socket, TestResponse, eventually, options, recv_frame, send_frame, two_users},
 };
@@ -40,15 +40,6 @@ async fn exchange(socket: &mut Socket, frame: &Value) -> Value {
 
 fn rejection(result: &Value) -> (u64, &str) {
     (result["status"].as_u64().unwrap(), result["body"]["error"]["code"].as_str().unwrap())
-}
-
-#[test]
-fn every_listed_route_exists() {
-    let all: BTreeSet<_> =
-        api::rows().map(|(method, path)| (method.to_uppercase(), path)).collect();
-    for (method, path) in ROUTES {
-        assert!(all.contains(&((*method).to_owned(), *path)), "{method} {path}");
-    }
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@
 //! Invariants:
 //! - A request runs the handler, authentication and admission control of its HTTP route. The socket's session grants
 //!   it nothing.
-//! - Only the listed routes and headers are served. None of them streams or needs a cookie.
+//! - Only the routes with the flag `socket`, and the listed headers, are served. None of them streams or needs a cookie.
 //! - A request runs to its end even if the socket closes, so that a page's last read marker is stored.
 
 use std::{collections::BTreeMap, net::IpAddr};
@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use axum::{
     Router,
     body::{Body, to_bytes},
-    extract::{MatchedPath, Request},
+    extract::Request,
     http::StatusCode,
     middleware::{Next, from_fn},
     response::{IntoResponse as _, Response},
@@ -29,26 +29,8 @@ use super::{
     frame::json,
     socket::{CloseReason, Socket},
 };
-use crate::{limits, request::Remote};
+use crate::{access::Access, limits, request::Remote};
 
-/// The routes that an open page uses all day, and those with which it reloads after a reconnect.
-pub(crate) const ROUTES: &[(&str, &str)] = &[
-    ("GET", "/v1/channels"),
-    ("GET", "/v1/channels/{name}"),
-    ("GET", "/v1/channels/{name}/messages"),
-    ("GET", "/v1/channels/{name}/notices"),
-    ("GET", "/v1/cluster"),
-    ("GET", "/v1/conversations"),
-    ("GET", "/v1/direct/{user}/messages"),
-    ("GET", "/v1/me"),
-    ("GET", "/v1/users"),
-    ("POST", "/v1/channels/{name}/read"),
-    ("POST", "/v1/direct/{user}/read"),
-    ("POST", "/v1/threads/{id}/read"),
-    ("POST", "/v1/token"),
-    ("PUT", "/v1/messages/{id}/reactions/{emoji}"),
-    ("DELETE", "/v1/messages/{id}/reactions/{emoji}"),
-];
 const REQUEST_HEADERS: &[&str] = &[
     "authorization",
     "content-type",
@@ -97,7 +79,7 @@ pub(super) enum ResponseFrame<'a> {
     UseHttp { id: u32 },
 }
 
-/// The API's routes, limited to [`ROUTES`].
+/// The API's routes, limited to those with the flag `socket`.
 #[derive(Clone)]
 pub(crate) struct SocketRoutes(Router);
 
@@ -115,8 +97,7 @@ impl SocketRoutes {
 }
 
 async fn only_listed(request: Request, next: Next) -> Response {
-    let path = request.extensions().get::<MatchedPath>();
-    if path.is_some_and(|path| ROUTES.contains(&(request.method().as_str(), path.as_str()))) {
+    if Access::Socket.admits(request.method(), &request) {
         next.run(request).await
     } else {
         UNLISTED.into_response()

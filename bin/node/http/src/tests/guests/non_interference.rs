@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::{register, token_of};
 use crate::{
-    guests::ROUTES,
+    access::Access,
     openapi,
     tests::{
         conformance::body_of,
@@ -314,7 +314,9 @@ impl Team {
         let ends_access = |(method, path): &(&str, &str)| {
             (*method != "GET", path.ends_with("/leave"), path.ends_with("/logout"))
         };
-        let mut routes: Vec<_> = ROUTES
+        let open = Access::Guest.routes();
+        let open = Vec::from_iter(open.iter().map(|(method, path)| (method.as_str(), *path)));
+        let mut routes: Vec<_> = open
             .iter()
             .filter(|it| it.1 != "/v1/events" && (with_writes || it.0 == "GET"))
             .collect();
