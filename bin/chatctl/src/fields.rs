@@ -1,31 +1,11 @@
 //! Typed views of the JSON fields that the client library's released structs keep in `more`.
-//!
-//! A field that an older node does not send has its default. A misspelled one would too, so a test compares each
-//! struct with the OpenAPI schema that it names.
 
-use serde::{Deserialize, de::IgnoredAny};
-use serde_json::{Map, Value};
+#[path = "../client/src/fields/views.rs"]
+mod views;
 
-macro_rules! views {
-    ($($name:ident of $schema:literal { $($field:ident: $type:ty,)* })*) => {
-        $(
-            #[derive(Debug, Default, Deserialize)]
-            #[serde(default)]
-            pub(crate) struct $name { $(pub(crate) $field: $type,)* }
+use serde::de::IgnoredAny;
 
-            impl From<&Map<String, Value>> for $name {
-                fn from(fields: &Map<String, Value>) -> Self {
-                    Self::deserialize(fields).unwrap_or_default()
-                }
-            }
-        )*
-
-        #[cfg(test)]
-        const KEYS: &[(&str, &[&str])] = &[$(($schema, &[$(stringify!($field)),*])),*];
-    };
-}
-
-views! {
+views::views! {
     StatusFields of "ClusterView" {
         node: Option<u64>,
         serves: Option<bool>,
@@ -74,7 +54,7 @@ views! {
         solo_after_ms: u64,
         min_copies: u64,
     }
-    TimeConfirmed of "TimeConfirmed" { node: u64, confirmed: bool, time: String, }
+    TimeConfirmed of "TimeConfirmed" { node: Option<u64>, confirmed: Option<bool>, time: String, }
     UserFields of "UserItem" {
         display_name: Option<String>,
         job_title: Option<String>,

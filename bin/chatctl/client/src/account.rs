@@ -23,25 +23,16 @@ pub struct Me {
 
 impl Client {
     /// Returns the current user's account.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn me(&self) -> Result<Me, ClientError> {
         self.get(vec!["me"], Vec::new()).await
     }
 
     /// Updates the profile fields `display_name`, `status` and `status_until`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_profile(&self, change: Value) -> Result<Me, ClientError> {
         self.write(Method::PATCH, vec!["me"], Some(change), IdempotencyKey::Fresh).await?.json()
     }
 
     /// Permanently deletes the account and, with `erase_messages`, its messages.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_account(
         &self,
         password: &str,
@@ -52,9 +43,6 @@ impl Client {
 
     /// Like [`delete_account`](Self::delete_account), for a session that is
     /// [`confirmed`](crate::AccountSecurity::confirmed).
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_account_confirmed(&self, erase_messages: bool) -> Result<(), ClientError> {
         self.delete_me(json!({"erase_messages": erase_messages})).await
     }

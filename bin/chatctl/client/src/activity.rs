@@ -18,9 +18,6 @@ pub struct Mention {
 
 impl Client {
     /// Lists the messages that mention the user, newest first; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mentions(
         &self,
         after: Option<&str>,
@@ -30,9 +27,6 @@ impl Client {
     }
 
     /// Lists the user's recent messages that somebody else has reacted to, newest first.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn reacted_messages(&self, limit: Option<u64>) -> Result<Vec<Message>, ClientError> {
         let page: Page<Message> =
             self.get(vec!["me", "reactions"], page_query(None, None, limit)).await?;

@@ -26,9 +26,6 @@ pub struct Audited {
 
 impl Client {
     /// Lists the audit log, newest first; `before` is an entry id.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn audit_log(
         &self,
         before: Option<&str>,

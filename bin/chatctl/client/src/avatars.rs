@@ -7,9 +7,6 @@ use crate::{Client, ClientError, Me, client::call::IdempotencyKey};
 
 impl Client {
     /// Sets the avatar to an uploaded file, or removes it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_picture(&self, file: Option<u64>) -> Result<Me, ClientError> {
         let method = if file.is_some() { Method::PUT } else { Method::DELETE };
         let body = file.map(|file| json!({"file": file.to_string()}));

@@ -25,26 +25,17 @@ pub struct BackupVerdict {
 
 impl Client {
     /// Starts a backup download, failing over to other nodes.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn backup(&self) -> Result<Download, ClientError> {
         self.backup_of(&[]).await
     }
 
     /// Starts a backup download without attachments. Restored messages show them as unavailable.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn backup_without_files(&self) -> Result<Download, ClientError> {
         self.backup_of(&[("files", "false".to_owned())]).await
     }
 
     /// Starts a backup download that is followed by a [`BackupVerdict`] in JSON, unless the node is older than 0.6.0.
     /// [`BackupVerifier::push_to_end`] separates the two. The other downloads break off if the backup fails its check.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn backup_with_verdict(&self, with_files: bool) -> Result<Download, ClientError> {
         let mut query = vec![("verdict", "true".to_owned())];
         query.extend((!with_files).then(|| ("files", "false".to_owned())));

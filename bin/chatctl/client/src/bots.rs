@@ -81,18 +81,12 @@ pub struct SigningSecret {
 
 impl Client {
     /// Lists all bots, oldest first.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn bots(&self) -> Result<Vec<Bot>, ClientError> {
         let page: Page<Bot> = self.get(vec!["bots"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Creates a bot that the current user manages.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_bot(
         &self,
         name: &str,
@@ -106,27 +100,18 @@ impl Client {
     }
 
     /// Gives a bot another manager, which revokes its API tokens, outgoing webhook and slash commands.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn transfer_bot(&self, name: &str, manager: &str) -> Result<Bot, ClientError> {
         let body = Some(json!({"manager": manager}));
         self.write(Method::PATCH, vec!["bots", name], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Permanently deletes a bot. Its messages remain.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_bot(&self, name: &str) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["bots", name], None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
     /// Sets a bot's outgoing webhook, resumes it, and returns a new secret. `on` is `all`, `mention` or `word:WORD`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_webhook(
         &self,
         bot: &str,
@@ -138,9 +123,6 @@ impl Client {
     }
 
     /// Pauses or resumes a bot's outgoing webhook.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_webhook_paused(&self, bot: &str, paused: bool) -> Result<(), ClientError> {
         let (path, body) = (vec!["bots", bot, "webhook"], json!({"paused": paused}));
         self.write(Method::PATCH, path, Some(body), IdempotencyKey::Fresh).await?;
@@ -148,9 +130,6 @@ impl Client {
     }
 
     /// Removes a bot's outgoing webhook.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_webhook(&self, bot: &str) -> Result<(), ClientError> {
         let path = vec!["bots", bot, "webhook"];
         self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;

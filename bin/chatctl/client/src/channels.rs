@@ -26,9 +26,6 @@ pub struct Channel {
 
 impl Client {
     /// Lists channels that match a glob, sorted by name; `after` is exclusive.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn channels(
         &self,
         glob: Option<&str>,
@@ -39,17 +36,11 @@ impl Client {
     }
 
     /// Returns one channel.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn channel(&self, name: &str) -> Result<Channel, ClientError> {
         self.get(vec!["channels", name], Vec::new()).await
     }
 
     /// Creates a channel and joins it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_channel(
         &self,
         name: &str,
@@ -64,9 +55,6 @@ impl Client {
     }
 
     /// Creates a channel with a title in any script, and joins it. Its name is derived from the title.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_titled_channel(
         &self,
         title: &str,
@@ -86,9 +74,6 @@ impl Client {
     }
 
     /// Updates the fields `name`, `title`, `topic`, `archived`, `retention` and `newcomers` (makes it a default channel).
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn change_channel(&self, name: &str, change: Value) -> Result<Channel, ClientError> {
         self.write(Method::PATCH, vec!["channels", name], Some(change), IdempotencyKey::Fresh)
             .await?
@@ -96,18 +81,12 @@ impl Client {
     }
 
     /// Permanently deletes a channel with its messages and files.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_channel(&self, channel: &str) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["channels", channel], None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
     /// Makes a public channel private, permanently. Idempotent.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn make_channel_private(&self, channel: &str) -> Result<Channel, ClientError> {
         self.write(Method::POST, vec!["channels", channel, "private"], None, IdempotencyKey::Fresh)
             .await?
@@ -116,18 +95,12 @@ impl Client {
 
     /// As [`Client::delete_channel`], but fails with `channel_differs` if the name now belongs to another channel.
     /// Nodes before 0.8.0 do not check that.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_shown_channel(&self, channel: &Channel) -> Result<(), ClientError> {
         let (path, body) = (vec!["channels", &channel.name], json!({"id": channel.more.get("id")}));
         self.write(Method::DELETE, path, Some(body), IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// As [`Client::make_channel_private`], with the check of [`Client::delete_shown_channel`].
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn make_shown_channel_private(
         &self,
         channel: &Channel,
@@ -138,9 +111,6 @@ impl Client {
     }
 
     /// Joins a channel. Idempotent.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn join(&self, channel: &str) -> Result<(), ClientError> {
         self.write(Method::POST, vec!["channels", channel, "join"], None, IdempotencyKey::Fresh)
             .await?;
@@ -148,9 +118,6 @@ impl Client {
     }
 
     /// Leaves a channel.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn leave(&self, channel: &str) -> Result<(), ClientError> {
         self.write(Method::POST, vec!["channels", channel, "leave"], None, IdempotencyKey::Fresh)
             .await?;
@@ -158,9 +125,6 @@ impl Client {
     }
 
     /// Invites a user to a private channel.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn invite(&self, channel: &str, user: &str) -> Result<(), ClientError> {
         let (path, body) = (vec!["channels", channel, "invites"], json!({"user": user}));
         self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?;
@@ -168,9 +132,6 @@ impl Client {
     }
 
     /// Lists the members of a channel; `after` is exclusive.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn members(
         &self,
         channel: &str,
@@ -180,9 +141,6 @@ impl Client {
     }
 
     /// Lists a channel's members by name, with all profile and membership fields.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn channel_people(
         &self,
         channel: &str,
@@ -192,9 +150,6 @@ impl Client {
     }
 
     /// Removes a user from a channel.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_member(&self, channel: &str, user: &str) -> Result<(), ClientError> {
         let path = vec!["channels", channel, "members", user];
         self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;
@@ -202,9 +157,6 @@ impl Client {
     }
 
     /// Grants or revokes a member's channel moderator role.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_runner(
         &self,
         channel: &str,

@@ -24,9 +24,6 @@ pub struct ClaimLink {
 impl Client {
     /// Issues a claim link for each of `users`, or for every unclaimed account if `users` is empty. It replaces the
     /// account's earlier link. Claimed and suspended accounts get none. Only owners can issue links.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn claim_links(&self, users: &[String]) -> Result<Vec<ClaimLink>, ClientError> {
         let mut links = Vec::new();
         for users in users.chunks(chat::import::CLAIM_LINKS_PER_COMMAND_MAX) {

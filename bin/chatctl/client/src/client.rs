@@ -91,7 +91,8 @@ impl Options {
     }
 }
 
-/// A client of one cluster.
+/// A client of one cluster. Any request can fail with a [`ClientError`]; a method documents only the errors that are
+/// particular to it.
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) inner: Arc<Inner>,

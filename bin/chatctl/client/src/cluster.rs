@@ -153,31 +153,31 @@ impl ClusterStatus {
     /// The faults whose cause the responding node knows.
     #[must_use]
     pub fn problems(&self) -> Vec<NodeProblem> {
-        StatusFields(&self.more).problems()
+        StatusFields::from(&self.more).problems
     }
 
     /// The responding node's scheduled backups, if it takes any.
     #[must_use]
     pub fn backup(&self) -> Option<BackupStatus> {
-        StatusFields(&self.more).backup()
+        StatusFields::from(&self.more).backup
     }
 
     /// The state of ACME issuance, if the responding node uses ACME.
     #[must_use]
     pub fn acme(&self) -> Option<AcmeStatus> {
-        StatusFields(&self.more).acme()
+        StatusFields::from(&self.more).acme
     }
 
     /// The id of the seal key that the cluster's secrets are encrypted with, if there are secrets.
     #[must_use]
     pub fn sealed_with(&self) -> Option<&str> {
-        StatusFields(&self.more).sealed_with()
+        StatusFields::from(&self.more).sealed_with
     }
 
     /// The ids of all seal keys that the cluster's secrets need. A node before 0.4.0 names only one.
     #[must_use]
     pub fn seal_keys(&self) -> Vec<&str> {
-        let all = StatusFields(&self.more).seal_keys();
+        let all = StatusFields::from(&self.more).seal_keys;
         all.unwrap_or_else(|| self.sealed_with().into_iter().collect())
     }
 }
@@ -186,19 +186,19 @@ impl NodeStatus {
     /// The node's links to the others, if it is reachable and reports them.
     #[must_use]
     pub fn links(&self) -> Vec<LinkStatus> {
-        NodeFields(&self.more).links()
+        NodeFields::from(&self.more).links
     }
 
     /// The median time of the node's recent fsyncs.
     #[must_use]
     pub fn fsync_ms(&self) -> Option<f64> {
-        NodeFields(&self.more).fsync_ms()
+        NodeFields::from(&self.more).fsync_ms
     }
 
     /// The id of the node's seal key, if it has one and is reachable.
     #[must_use]
     pub fn seal_key(&self) -> Option<&str> {
-        NodeFields(&self.more).seal_key()
+        NodeFields::from(&self.more).seal_key
     }
 }
 
@@ -225,26 +225,17 @@ pub struct TimeToConfirm {
 
 impl Client {
     /// Returns the cluster status as the responding node sees it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn cluster(&self) -> Result<ClusterStatus, ClientError> {
         self.get(vec!["cluster"], Vec::new()).await
     }
 
     /// Adds a node, which is promoted to voter once it has caught up. Returns the log index of the change.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn add_node(&self, node: u64, peer: &str, client: &str) -> Result<u64, ClientError> {
         let body = json!({"node": node, "peer": peer, "client": client});
         self.change(Method::POST, &["nodes"], Some(body)).await
     }
 
     /// Changes a member's stored addresses. `None` keeps an address. Returns the log index of the change.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_address(
         &self,
         node: u64,
@@ -256,18 +247,12 @@ impl Client {
     }
 
     /// Permanently removes a node. Returns the log index of the change.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_node(&self, node: u64) -> Result<u64, ClientError> {
         self.change(Method::DELETE, &["nodes", &node.to_string()], None).await
     }
 
     /// Like [`remove_node`](Self::remove_node), but fails with `node_changed` unless the node still has this disk id
     /// from the cluster status. Pass 32 zeros for a node without one. Nodes before 0.8.0 ignore it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_node_with_disk(&self, node: u64, disk: &str) -> Result<u64, ClientError> {
         let body = json!({"disk": disk});
         self.change(Method::DELETE, &["nodes", &node.to_string()], Some(body)).await
@@ -276,44 +261,29 @@ impl Client {
     /// Re-admits a node that lost its disk, with the same id. `disk` is the id of the lost disk, from the cluster
     /// status. It makes retries safe: if the node already has another disk, nothing changes.
     /// Returns the log index of the change.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn replace_node(&self, node: u64, disk: Option<&str>) -> Result<u64, ClientError> {
         let body = json!({"disk": disk});
         self.change(Method::POST, &["nodes", &node.to_string(), "replace"], Some(body)).await
     }
 
     /// Transfers leadership to `to`, or to the best candidate. Returns the log index at which the transfer began.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn transfer(&self, to: Option<u64>) -> Result<u64, ClientError> {
         self.change(Method::POST, &["transfer"], Some(json!({"to": to}))).await
     }
 
     /// Updates the failover settings, using the fields of `POST /v1/admin/cluster/settings`. Returns the log index
     /// of the change.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_cluster(&self, settings: Value) -> Result<u64, ClientError> {
         self.change(Method::POST, &["settings"], Some(settings)).await
     }
 
     /// Returns the cluster settings, as `GET /v1/admin/cluster/settings` does.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn cluster_settings(&self) -> Result<Value, ClientError> {
         self.get(vec!["admin", "cluster", "settings"], Vec::new()).await
     }
 
     /// Runs the responding node's fence command against `node`. Returns the responding node's id and the drill
     /// number; the result appears in [`Client::cluster`]. Use [`Client::only`] to choose the node.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn start_fence_drill(&self, node: u64) -> Result<(u64, u64), ClientError> {
         #[derive(Deserialize)]
         struct Started {
@@ -328,18 +298,12 @@ impl Client {
     }
 
     /// Returns the date that [`Client::confirm_time`] would confirm, and what that would delete.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn time_to_confirm(&self) -> Result<TimeToConfirm, ClientError> {
         self.get(vec!["admin", "cluster", "confirm-time"], Vec::new()).await
     }
 
     /// Confirms that the responding node's clock is right, so that retention deletes by its date. Returns the
     /// response of `POST /v1/admin/cluster/confirm-time`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn confirm_time(&self) -> Result<Value, ClientError> {
         let path = vec!["admin", "cluster", "confirm-time"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
@@ -347,27 +311,18 @@ impl Client {
 
     /// As [`Client::confirm_time`], but fails with `time_differs` unless the node's clock is within five minutes of
     /// `time`, in RFC 3339. Nodes before 0.8.0 do not check that.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn confirm_shown_time(&self, time: &str) -> Result<Value, ClientError> {
         let (path, body) = (vec!["admin", "cluster", "confirm-time"], json!({"time": time}));
         self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()
     }
 
     /// Keeps the feature level from rising, or lets it rise again.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn hold_level(&self, is_held: bool) -> Result<(), ClientError> {
         let path = vec!["admin", "cluster", if is_held { "hold-level" } else { "release-level" }];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Drops the secrets that the nodes' seal key cannot open.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn drop_secrets(&self) -> Result<(), ClientError> {
         let path = vec!["admin", "cluster", "drop-secrets"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await.map(drop)
@@ -375,18 +330,12 @@ impl Client {
 
     /// As [`Client::drop_secrets`], but fails with `seal_key_differs` unless the voters have the seal key with this id.
     /// Nodes before 0.8.0 do not check that.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn drop_secrets_except(&self, keep: &str) -> Result<(), ClientError> {
         let (path, body) = (vec!["admin", "cluster", "drop-secrets"], json!({"keep": keep}));
         self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Stops a node from becoming leader until it restarts, or undoes that.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn drain_node(&self, node: u64, undo: bool) -> Result<(), ClientError> {
         let node = node.to_string();
         let path = vec!["admin", "cluster", "nodes", &node, "drain"];

@@ -99,15 +99,12 @@ impl Conversation {
     /// Whether the user has closed this DM since its last message.
     #[must_use]
     pub fn is_closed(&self) -> bool {
-        ConversationFields(&self.more).closed()
+        ConversationFields::from(&self.more).closed
     }
 }
 
 impl Client {
     /// Lists conversations with unread counts, latest first; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn conversations(
         &self,
         after: Option<&str>,
@@ -116,9 +113,6 @@ impl Client {
     }
 
     /// Closes a direct conversation or a group DM until its next message, or reopens it. Idempotent.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_closed(&self, of: &Target, closed: bool) -> Result<(), ClientError> {
         let ([kind, name], method) = (of.path(), if closed { Method::PUT } else { Method::DELETE });
         self.write(method, vec![kind, name, "closed"], None, IdempotencyKey::Fresh).await.map(drop)

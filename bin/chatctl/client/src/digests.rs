@@ -28,17 +28,11 @@ pub struct BodyDigest {
 
 impl Client {
     /// Returns the responding node's state hash at `index`, once it has applied that index.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn state_hash(&self, index: u64) -> Result<StateHash, ClientError> {
         self.get(vec!["cluster", "hash"], vec![("index", index.to_string())]).await
     }
 
     /// Returns the rules of policy that the responding node's state breaks, such as that a guest is no moderator.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn policy_violations(&self) -> Result<Vec<String>, ClientError> {
         #[derive(Deserialize)]
         struct PolicyCheck {
@@ -49,9 +43,6 @@ impl Client {
     }
 
     /// Returns the reasons why the previous release could not start from the present state, each with its fix.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn rollback_obstacles(&self) -> Result<Vec<String>, ClientError> {
         #[derive(Deserialize)]
         struct RollbackCheck {
@@ -64,9 +55,6 @@ impl Client {
 
     /// Returns a digest of the responding node's message bodies and files, from after the log index `after` up to
     /// `upto`. The node may cover a shorter range; see [`BodyDigest::upto`].
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn body_digest(&self, after: u64, upto: u64) -> Result<BodyDigest, ClientError> {
         let range = vec![("after", after.to_string()), ("upto", upto.to_string())];
         self.get(vec!["admin", "cluster", "bodies"], range).await

@@ -94,18 +94,12 @@ pub struct FailedMail {
 
 impl Client {
     /// Returns the current user's address and notification setting.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn email(&self) -> Result<AccountEmail, ClientError> {
         self.get(vec!["me", "email"], Vec::new()).await
     }
 
     /// Mails a confirmation link to a new address. `password` may be `None` while
     /// [`AccountSecurity::confirmed`](crate::AccountSecurity::confirmed) is true.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_email(
         &self,
         address: &str,
@@ -119,9 +113,6 @@ impl Client {
     }
 
     /// Confirms an address with the link that was mailed to it, or with that link's token.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn confirm_email(&self, link: &str) -> Result<(), ClientError> {
         let body = Some(json!({"token": link}));
         self.write(Method::POST, vec!["me", "email", "confirm"], body, IdempotencyKey::Fresh)
@@ -130,18 +121,12 @@ impl Client {
     }
 
     /// Removes the current user's address. `password` is as for [`set_email`](Self::set_email).
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_email(&self, password: Option<&str>) -> Result<(), ClientError> {
         let body = Some(credentials(password, None));
         self.write(Method::DELETE, vec!["me", "email"], body, IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Turns the current user's e-mail notifications on or off.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_email_notifications(&self, is_on: bool) -> Result<(), ClientError> {
         let body = Some(json!({"notifications": is_on}));
         self.write(Method::PATCH, vec!["me", "email"], body, IdempotencyKey::Fresh).await.map(drop)
@@ -149,9 +134,6 @@ impl Client {
 
     /// Requests a password reset link by mail, without a session. The result does not reveal whether an account has
     /// this address.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn request_reset(&self, address: &str) -> Result<(), ClientError> {
         let call = Call {
             method: Method::POST,
@@ -166,9 +148,6 @@ impl Client {
 
     /// Mails a single-use invite to each address in `list`, which the node splits at commas, semicolons and white
     /// space. It may have up to [`MAIL_RECIPIENTS_MAX`] addresses, also in the form `Name <address>`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mail_invites(
         &self,
         list: &str,
@@ -183,9 +162,6 @@ impl Client {
     }
 
     /// Mails a claim link for each of up to [`MAIL_RECIPIENTS_MAX`] pairs of a username and an address.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mail_claim_links(
         &self,
         recipients: &[(&str, &str)],
@@ -200,25 +176,16 @@ impl Client {
     }
 
     /// Returns a user's confirmed address, for owners and admins.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn email_of(&self, user: &str) -> Result<Option<String>, ClientError> {
         Ok(self.addresses_of(user).await?.email)
     }
 
     /// Returns a user's `email` and `directory_email`, for owners and admins.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn addresses_of(&self, user: &str) -> Result<AccountEmail, ClientError> {
         self.get(vec!["admin", "users", user, "email"], Vec::new()).await
     }
 
     /// Returns the state of the mail queue, for owners and admins. An older node responds with status 404.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn email_status(&self) -> Result<EmailStatus, ClientError> {
         self.get(vec!["admin", "email"], Vec::new()).await
     }

@@ -24,27 +24,18 @@ pub struct TeamEmoji {
 
 impl Client {
     /// Lists the custom emoji, sorted by name.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn emoji(&self) -> Result<Vec<TeamEmoji>, ClientError> {
         let page: Page<TeamEmoji> = self.get(vec!["emoji"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Adds an uploaded file as a custom emoji.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn add_emoji(&self, name: &str, file: u64) -> Result<TeamEmoji, ClientError> {
         let body = Some(json!({"file": file.to_string()}));
         self.write(Method::PUT, vec!["emoji", name], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Removes a custom emoji.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_emoji(&self, name: &str) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["emoji", name], None, IdempotencyKey::Fresh).await.map(drop)
     }

@@ -11,9 +11,6 @@ use crate::{
 impl Client {
     /// Starts an export of the public channels and the caller's own conversations. With `private`, it includes
     /// everybody else's conversations too. Owners only; the audit log records it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn export_team(&self, private: bool) -> Result<Download, ClientError> {
         let call = Call {
             method: Method::POST,
@@ -27,9 +24,6 @@ impl Client {
     }
 
     /// Starts an export of the caller's profile, private conversations and own messages in public channels.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn export_personal(&self) -> Result<Download, ClientError> {
         let call = Call {
             method: Method::GET,

@@ -53,17 +53,11 @@ pub struct LargeFile {
 
 impl Client {
     /// Returns the attachment limits and usage.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn file_quota(&self) -> Result<FileQuota, ClientError> {
         self.get(vec!["admin", "files"], Vec::new()).await
     }
 
     /// Updates the attachment limits, using the fields of `PATCH /v1/admin/files`, and returns the result.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn change_file_quota(&self, change: Value) -> Result<FileQuota, ClientError> {
         let path = vec!["admin", "files"];
         self.write(Method::PATCH, path, Some(change), IdempotencyKey::Fresh).await?.json()

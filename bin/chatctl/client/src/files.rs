@@ -112,9 +112,6 @@ impl Client {
     /// `request_id` resumes the upload. `on_progress` receives the number of bytes uploaded so far.
     ///
     /// The file, which may be a pipe, is read as [`UploadSource::open`] describes.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn upload(
         &self,
         file: &File,
@@ -127,9 +124,6 @@ impl Client {
     }
 
     /// Like [`upload`](Self::upload), for a file that is already open.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn upload_source(
         &self,
         source: &UploadSource,
@@ -141,9 +135,6 @@ impl Client {
     }
 
     /// Like [`upload`](Self::upload), for a file that is already in memory.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn upload_contents(
         &self,
         upload: Upload<'_>,
@@ -254,9 +245,6 @@ impl Client {
     }
 
     /// Sends a message with [uploaded](Self::upload) attachments; its body may be empty.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn send_files(
         &self,
         message: &Outgoing,
@@ -266,18 +254,12 @@ impl Client {
     }
 
     /// Discards an unused upload.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn drop_file(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["files", &id], None, IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Downloads a file, starting at byte `from`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn file(&self, id: u64, from: u64) -> Result<FileBytes, ClientError> {
         let id = id.to_string();
         let call = Call {

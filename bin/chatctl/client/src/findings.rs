@@ -30,16 +30,13 @@ impl ClusterStatus {
     /// The findings of all nodes. `None` if the responding node is older than 0.7.0.
     #[must_use]
     pub fn findings(&self) -> Option<Vec<NodeFinding>> {
-        StatusFields(&self.more).findings()
+        StatusFields::from(&self.more).findings
     }
 }
 
 impl Client {
     /// Returns the findings about the responding node and the team, with the details that only admins may read. Use
     /// [`Client::only`] to choose the node.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn node_findings(&self) -> Result<Vec<NodeFinding>, ClientError> {
         #[derive(Deserialize)]
         struct NodeFindings {

@@ -7,9 +7,6 @@ use crate::{Channel, Client, ClientError, client::call::IdempotencyKey};
 
 impl Client {
     /// Returns the group DM with these users, creating it if necessary.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn open_group(&self, users: &[String]) -> Result<Channel, ClientError> {
         let body = Some(json!({"users": users}));
         self.write(Method::POST, vec!["groups"], body, IdempotencyKey::Fresh).await?.json()

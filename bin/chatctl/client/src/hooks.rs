@@ -43,9 +43,6 @@ pub struct Hook {
 
 impl Client {
     /// Creates an incoming webhook. Without `bot`, a bot that is named after the label is used or created.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_hook(
         &self,
         channel: &str,
@@ -60,9 +57,6 @@ impl Client {
     }
 
     /// Lists incoming webhooks; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn hooks(
         &self,
         after: Option<&str>,
@@ -72,9 +66,6 @@ impl Client {
     }
 
     /// Revokes an incoming webhook.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn revoke_hook(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["hooks", &id], None, IdempotencyKey::Fresh).await?;
@@ -82,9 +73,6 @@ impl Client {
     }
 
     /// Posts a Slack payload through an incoming webhook, with failover. `token` is the last segment of its URL.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn post_to_hook(&self, token: &str, payload: Value) -> Result<(), ClientError> {
         let call = Call {
             method: Method::POST,

@@ -135,9 +135,6 @@ impl Client {
     }
 
     /// Returns the running import, if there is one.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn import_status(&self) -> Result<Option<ImportState>, ClientError> {
         match self.get(vec!["import"], Vec::new()).await {
             Err(error) if error.code() == chat::Rejection::NoSuchImport.code() => Ok(None),
@@ -146,9 +143,6 @@ impl Client {
     }
 
     /// Ends the running import early. Everything that it has imported stays.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn abandon_import(&self) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["import"], None, IdempotencyKey::Fresh).await.map(drop)
     }
@@ -219,9 +213,6 @@ impl Client {
     /// Sets the job titles and time zones of up to [`IMPORTED_PROFILES_MAX`](chat::import::IMPORTED_PROFILES_MAX)
     /// unclaimed accounts during an import. Returns the time zones that are unknown, and so left out. This needs
     /// feature level 17.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn import_profiles(
         &self,
         profiles: &[(AccountId, SetAbout)],
@@ -237,18 +228,12 @@ impl Client {
     }
 
     /// Returns the id and the final username of each account of the running import, in step order.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn imported_accounts(&self) -> Result<Vec<(AccountId, String)>, ClientError> {
         let items = self.imported_items("accounts").await?.into_iter();
         Ok(items.map(|item| (AccountId(item.id), item.name.unwrap_or_default())).collect())
     }
 
     /// Returns the id of each conversation of the running import in step order, with the name that a channel got.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn imported_conversations(
         &self,
     ) -> Result<Vec<(ConversationId, Option<String>)>, ClientError> {
@@ -257,9 +242,6 @@ impl Client {
     }
 
     /// Returns the accounts and conversations that earlier imports have brought.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn earlier_imports(&self) -> Result<Vec<Earlier>, ClientError> {
         let items: Vec<EarlierItem> = self.import_list("earlier", None).await?;
         Ok(items.into_iter().map(EarlierItem::into_earlier).collect())
@@ -288,9 +270,6 @@ impl Client {
     }
 
     /// Uploads a file for an imported message. If no step attaches it, it is removed when the import resumes or ends.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn upload_for_import(
         &self,
         name: &str,
@@ -301,9 +280,6 @@ impl Client {
     }
 
     /// Like [`upload_for_import`](Self::upload_for_import), for a file of any size with its name and media type.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn upload_source_for_import(
         &self,
         source: &UploadSource,

@@ -65,18 +65,12 @@ pub struct AcceptedInvite {
 
 impl Client {
     /// Joins the channels of an invite, or becomes the owner with the unused owner token. Takes a token or a link.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn accept_invite(&self, token: &str) -> Result<AcceptedInvite, ClientError> {
         let body = Some(json!({"token": token}));
         self.write(Method::POST, vec!["me", "invites"], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Creates an invite link.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn make_invite(
         &self,
         uses: Option<u32>,
@@ -89,9 +83,6 @@ impl Client {
     }
 
     /// Like [`make_invite`](Self::make_invite), and also for guests.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_invite(&self, terms: &InviteTerms) -> Result<Invitation, ClientError> {
         self.write(
             Method::POST,
@@ -104,18 +95,12 @@ impl Client {
     }
 
     /// Lists active invites, newest first.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn invites(&self) -> Result<Vec<Invitation>, ClientError> {
         let page: Page<Invitation> = self.get(vec!["admin", "invites"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Revokes an invite.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn revoke_invite(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["admin", "invites", &id], None, IdempotencyKey::Fresh)

@@ -82,9 +82,6 @@ impl Client {
     }
 
     /// Completes a login at the directory with a TOTP, recovery or rescue code.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn verify_second_factor(
         &self,
         ticket: &str,
@@ -94,9 +91,6 @@ impl Client {
     }
 
     /// Confirms this session at the directory, so that it can omit the account's password for five minutes.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn confirm_with_ldap(&self, name: &str, password: &str) -> Result<(), ClientError> {
         let body = json!({"purpose": "confirm", "name": name, "password": password});
         self.write(Method::POST, vec!["ldap", "login"], Some(body), IdempotencyKey::Fresh).await?;
@@ -104,9 +98,6 @@ impl Client {
     }
 
     /// Looks up the person with this name, or else tests the responding node's servers. For owners and admins.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn check_ldap(&self, name: Option<&str>) -> Result<LdapCheck, ClientError> {
         self.get(vec!["admin", "ldap"], Vec::from_iter(name.map(|it| ("name", it.to_owned()))))
             .await

@@ -41,6 +41,8 @@
 //!
 //! `Backed`, `Check` and `Signed` are former names, kept as aliases for compatibility.
 
+#![expect(clippy::missing_errors_doc, reason = "`Client` documents the errors of all requests")]
+
 mod account;
 mod activity;
 mod audit;

@@ -21,9 +21,6 @@ pub struct LinkPreview {
 
 impl Client {
     /// Returns the previews of a message's links.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn link_previews(&self, id: u64) -> Result<Vec<LinkPreview>, ClientError> {
         #[derive(Deserialize)]
         struct WithPreviews {
@@ -35,9 +32,6 @@ impl Client {
     }
 
     /// Removes the link previews of one of your messages, and returns it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_link_previews(&self, id: u64) -> Result<Message, ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["messages", &id, "previews"], None, IdempotencyKey::Fresh)

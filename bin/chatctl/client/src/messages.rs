@@ -227,9 +227,6 @@ pub struct History {
 
 impl Client {
     /// Sends one message.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn send(&self, message: &Outgoing) -> Result<Message, ClientError> {
         self.post(message, &[], false).await
     }
@@ -265,9 +262,6 @@ impl Client {
     }
 
     /// Returns a page of a conversation; the newest if neither `before` nor `after` is set.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn history(&self, of: &Target, query: HistoryQuery) -> Result<History, ClientError> {
         self.history_page(of, None, query).await
     }
@@ -291,35 +285,23 @@ impl Client {
     }
 
     /// Returns one message.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn message(&self, id: u64) -> Result<Message, ClientError> {
         self.get(vec!["messages", &id.to_string()], Vec::new()).await
     }
 
     /// Edits one of the user's messages and returns the updated message.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn edit(&self, id: u64, text: &str) -> Result<Message, ClientError> {
         let (id, body) = (id.to_string(), Some(json!({"text": text})));
         self.write(Method::PATCH, vec!["messages", &id], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Deletes the user's own message for everyone, or hides another user's message.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete(&self, id: u64) -> Result<Message, ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["messages", &id], None, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Deletes another user's message for everyone. Requires being a channel moderator.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn delete_for_everyone(&self, id: u64) -> Result<Message, ClientError> {
         let id = id.to_string();
         self.write(Method::POST, vec!["messages", &id, "remove"], None, IdempotencyKey::Fresh)

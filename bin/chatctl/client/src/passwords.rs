@@ -21,9 +21,6 @@ pub struct ResetLink {
 
 impl Client {
     /// Changes the password and revokes all other sessions.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_password(&self, current: &str, new: &str) -> Result<(), ClientError> {
         let body = Some(json!({"password": current, "new_password": new}));
         self.write(Method::PUT, vec!["me", "password"], body, IdempotencyKey::Fresh).await?;
@@ -32,9 +29,6 @@ impl Client {
 
     /// Like [`set_password`](Self::set_password), for a session that is
     /// [`confirmed`](crate::AccountSecurity::confirmed). The account need not have a password yet.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_password_confirmed(&self, new: &str) -> Result<(), ClientError> {
         let body = Some(json!({"new_password": new}));
         self.write(Method::PUT, vec!["me", "password"], body, IdempotencyKey::Fresh).await?;
@@ -42,18 +36,12 @@ impl Client {
     }
 
     /// Creates a single-use password reset link.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn open_reset(&self, name: &str) -> Result<ResetLink, ClientError> {
         let path = vec!["admin", "users", name, "reset"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Revokes a user's unused password-reset link.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn revoke_reset(&self, name: &str) -> Result<(), ClientError> {
         let path = vec!["admin", "users", name, "reset"];
         self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;
@@ -61,9 +49,6 @@ impl Client {
     }
 
     /// Sets a new password with a reset link or a claim link, and logs in.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn reset_password(
         &self,
         link: &str,

@@ -28,9 +28,6 @@ impl Client {
     }
 
     /// Stores a preference shared by the user's devices; an empty value removes it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_preference(&self, key: &str, value: &str) -> Result<(), ClientError> {
         let body = Some(json!({"value": value}));
         self.write(Method::PUT, vec!["me", "preferences", key], body, IdempotencyKey::Fresh)
@@ -39,9 +36,6 @@ impl Client {
     }
 
     /// Stores up to 32 preferences, all or none. A node of release 0.6.0 or older stores them one by one.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_preferences(
         &self,
         items: &BTreeMap<String, String>,
@@ -62,9 +56,6 @@ impl Client {
     }
 
     /// Returns the user's preferences.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn preferences(&self) -> Result<BTreeMap<String, String>, ClientError> {
         let response: Preferences = self.get(vec!["me", "preferences"], Vec::new()).await?;
         Ok(response.items)

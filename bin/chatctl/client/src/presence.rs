@@ -16,9 +16,6 @@ pub struct UserPresence {
 
 impl Client {
     /// Returns the presence of up to 500 users, in the given order. Unknown names are omitted.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn presence(&self, users: &[String]) -> Result<Vec<UserPresence>, ClientError> {
         let page: Page<UserPresence> =
             self.get(vec!["presence"], vec![("users", users.join(","))]).await?;

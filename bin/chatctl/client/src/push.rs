@@ -31,18 +31,12 @@ pub struct PushDevice {
 
 impl Client {
     /// Lists the account's devices.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn push_devices(&self) -> Result<Vec<PushDevice>, ClientError> {
         let page: Page<PushDevice> = self.get(vec!["me", "push"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Stops the notifications to a device. Its session continues.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_push_device(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["me", "push", &id], None, IdempotencyKey::Fresh).await?;

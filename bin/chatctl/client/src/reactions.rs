@@ -6,9 +6,6 @@ use crate::{Client, ClientError, Message, client::call::IdempotencyKey};
 
 impl Client {
     /// Adds or removes a reaction and returns the updated message.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn react(&self, id: u64, emoji: &str, add: bool) -> Result<Message, ClientError> {
         let (id, method) = (id.to_string(), if add { Method::PUT } else { Method::DELETE });
         let path = vec!["messages", &id, "reactions", emoji];

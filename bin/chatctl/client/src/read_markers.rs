@@ -7,9 +7,6 @@ use crate::{Client, ClientError, Target, client::call::IdempotencyKey};
 
 impl Client {
     /// Advances the read marker to this `seq`; it never moves back.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mark_read(&self, of: &Target, upto: u64) -> Result<(), ClientError> {
         let [kind, name] = of.path();
         let body = Some(json!({"upto": upto}));
@@ -18,18 +15,12 @@ impl Client {
     }
 
     /// Marks all conversations and followed threads as read.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mark_all_read(&self) -> Result<(), ClientError> {
         self.write(Method::POST, vec!["read-all"], None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
     /// Marks a message and all later ones in its conversation as unread.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn unread_from(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::POST, vec!["messages", &id, "unread"], None, IdempotencyKey::Fresh)

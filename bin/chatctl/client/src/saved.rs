@@ -8,9 +8,6 @@ use crate::{
 
 impl Client {
     /// Adds a message to the user's saved messages, or removes it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn save(&self, id: u64, saved: bool) -> Result<(), ClientError> {
         let (id, method) = (id.to_string(), if saved { Method::PUT } else { Method::DELETE });
         self.write(method, vec!["messages", &id, "saved"], None, IdempotencyKey::Fresh).await?;
@@ -18,9 +15,6 @@ impl Client {
     }
 
     /// Lists the saved messages, newest first; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn saved(
         &self,
         after: Option<&str>,

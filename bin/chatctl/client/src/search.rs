@@ -36,9 +36,6 @@ pub struct Found {
 
 impl Client {
     /// Searches messages, newest first. A page may be short or even empty; only a page without `next` is the last.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn search(&self, query: &SearchQuery) -> Result<Page<Found>, ClientError> {
         let SearchQuery { text, to, author, before, after, limit, next } = query;
         let parts = [

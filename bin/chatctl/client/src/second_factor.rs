@@ -61,17 +61,11 @@ pub(crate) fn credentials(password: Option<&str>, code: Option<&str>) -> Value {
 
 impl Client {
     /// Returns the account's sign-in methods. An older node responds with status 404.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn security(&self) -> Result<AccountSecurity, ClientError> {
         self.get(vec!["me", "security"], Vec::new()).await
     }
 
     /// Like [`login`](Self::login), with a TOTP, recovery or rescue code. Use it after `second_factor_required`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn login_with_code(
         &self,
         name: &str,
@@ -82,9 +76,6 @@ impl Client {
     }
 
     /// Like [`reset_password`](Self::reset_password), with a TOTP, recovery or rescue code.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn reset_password_with_code(
         &self,
         link: &str,
@@ -96,9 +87,6 @@ impl Client {
 
     /// Creates a TOTP seed, which [`confirm_totp`](Self::confirm_totp) turns on. `current_code` is required only to
     /// replace an existing second factor, which stays in force until then.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn begin_totp(
         &self,
         password: Option<&str>,
@@ -109,18 +97,12 @@ impl Client {
     }
 
     /// Turns on the seed that this session created, with its first code, and revokes all other sessions.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn confirm_totp(&self, code: &str) -> Result<RecoveryCodes, ClientError> {
         let body = Some(json!({"code": code}));
         self.write(Method::PUT, vec!["me", "totp"], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Turns two-factor authentication off.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn disable_totp(
         &self,
         password: Option<&str>,
@@ -132,9 +114,6 @@ impl Client {
     }
 
     /// Replaces all recovery codes.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn replace_recovery_codes(
         &self,
         password: Option<&str>,
@@ -146,9 +125,6 @@ impl Client {
     }
 
     /// Removes another user's second factor. For owners and admins.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_totp(&self, name: &str) -> Result<(), ClientError> {
         let path = vec!["admin", "users", name, "totp"];
         self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;

@@ -59,9 +59,6 @@ pub struct Login {
 
 impl Client {
     /// Creates an account and logs in. `invite` is an invite token or the owner's token.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn register(
         &self,
         name: &str,
@@ -76,9 +73,6 @@ impl Client {
     }
 
     /// Logs in. Later requests carry the session token.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn login(&self, name: &str, password: &str) -> Result<LoginResponse, ClientError> {
         self.authenticate("login", json!({"name": name, "password": password})).await
     }
@@ -114,9 +108,6 @@ impl Client {
     }
 
     /// Ends the session.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn logout(&self) -> Result<(), ClientError> {
         self.write(Method::POST, vec!["logout"], None, IdempotencyKey::Fresh).await?;
         self.set_token(None);
@@ -124,18 +115,12 @@ impl Client {
     }
 
     /// Lists the account's sessions.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn logins(&self) -> Result<Vec<Login>, ClientError> {
         let page: Page<Login> = self.get(vec!["me", "sessions"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Revokes one of the account's sessions.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn end_login(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["me", "sessions", &id], None, IdempotencyKey::Fresh)

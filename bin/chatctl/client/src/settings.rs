@@ -96,34 +96,22 @@ pub struct TeamSettings {
 
 impl Client {
     /// Returns all team settings.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn team_settings(&self) -> Result<TeamSettings, ClientError> {
         self.get(vec!["admin", "settings"], Vec::new()).await
     }
 
     /// Updates the team settings, using the fields of `PATCH /v1/admin/settings`, and returns all of them.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn change_team_settings(&self, change: Value) -> Result<TeamSettings, ClientError> {
         let path = vec!["admin", "settings"];
         self.write(Method::PATCH, path, Some(change), IdempotencyKey::Fresh).await?.json()
     }
 
     /// Returns the basic settings.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn settings(&self) -> Result<Settings, ClientError> {
         Ok(self.team_settings().await?.basic)
     }
 
     /// Updates the basic settings that are not `None`, and returns the result.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_settings(
         &self,
         registration: Option<Registration>,

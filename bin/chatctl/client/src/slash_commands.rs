@@ -44,18 +44,12 @@ pub struct CommandReply {
 
 impl Client {
     /// Lists the slash commands that can be run.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn slash_commands(&self) -> Result<Vec<SlashCommand>, ClientError> {
         let page: Page<SlashCommand> = self.get(vec!["commands"], Vec::new()).await?;
         Ok(page.items)
     }
 
     /// Adds or replaces a slash command, and returns its new secrets. `name` has no `/`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_slash_command(
         &self,
         name: &str,
@@ -67,9 +61,6 @@ impl Client {
     }
 
     /// Adds or replaces a slash command that goes to the bot's Socket Mode connection. `name` has no `/`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn set_socket_command(
         &self,
         name: &str,
@@ -93,9 +84,6 @@ impl Client {
     }
 
     /// Removes a slash command.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn remove_slash_command(&self, name: &str) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["commands", name], None, IdempotencyKey::Fresh).await?;
         Ok(())

@@ -165,18 +165,12 @@ impl Client {
     }
 
     /// Returns the state of the recheck, for owners and admins. An older node responds with status 404.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn recheck_status(&self) -> Result<RecheckStatus, ClientError> {
         self.get(vec!["admin", "sso"], Vec::new()).await
     }
 
     /// Unlinks the account from its identity at the provider. `password` may be `None` while
     /// [`AccountSecurity::confirmed`](crate::AccountSecurity::confirmed) is true.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn unlink_identity(&self, password: Option<&str>) -> Result<(), ClientError> {
         let body = Some(credentials(password, None));
         self.write(Method::DELETE, vec!["me", "identity"], body, IdempotencyKey::Fresh).await?;

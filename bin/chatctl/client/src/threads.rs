@@ -56,9 +56,6 @@ pub struct Thread {
 
 impl Client {
     /// Returns a page of a thread: its root and all replies. `seq` identifies any message in it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn thread(
         &self,
         of: &Target,
@@ -69,9 +66,6 @@ impl Client {
     }
 
     /// Returns a page of a conversation without its thread-only replies.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn collapsed_history(
         &self,
         of: &Target,
@@ -81,9 +75,6 @@ impl Client {
     }
 
     /// Sends a reply that appears only in its thread, with these uploaded files. It must have `reply_to`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn send_thread_only(
         &self,
         reply: &Outgoing,
@@ -93,9 +84,6 @@ impl Client {
     }
 
     /// Lists the followed threads, most recently active first; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn threads(
         &self,
         unread_only: bool,
@@ -108,9 +96,6 @@ impl Client {
     }
 
     /// Follows or unfollows the thread that a message is in or would start.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn follow_thread(&self, id: u64, following: bool) -> Result<(), ClientError> {
         let (id, method) = (id.to_string(), if following { Method::PUT } else { Method::DELETE });
         self.write(method, vec!["messages", &id, "follow"], None, IdempotencyKey::Fresh).await?;
@@ -118,9 +103,6 @@ impl Client {
     }
 
     /// Advances a followed thread's read marker to this `seq`, or at most to its last reply.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mark_thread_read(&self, id: u64, upto: u64) -> Result<(), ClientError> {
         let (id, body) = (id.to_string(), Some(json!({"upto": upto})));
         self.write(Method::POST, vec!["threads", &id, "read"], body, IdempotencyKey::Fresh).await?;
@@ -128,9 +110,6 @@ impl Client {
     }
 
     /// Marks a reply and all later ones as unread in their thread, and follows it.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn mark_thread_unread(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::POST, vec!["threads", &id, "unread"], None, IdempotencyKey::Fresh)

@@ -54,9 +54,6 @@ pub struct ApiToken {
 
 impl Client {
     /// Creates an API token for the current user, or for a bot that they manage.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn create_token(
         &self,
         label: &str,
@@ -75,9 +72,6 @@ impl Client {
     }
 
     /// Lists the API tokens of the current user and their bots; `after` is the previous page's `next`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn tokens(
         &self,
         after: Option<&str>,
@@ -87,9 +81,6 @@ impl Client {
     }
 
     /// Revokes an API token and closes its connections.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn revoke_token(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
         self.write(Method::DELETE, vec!["tokens", &id], None, IdempotencyKey::Fresh).await?;

@@ -49,9 +49,6 @@ pub struct PendingActions {
 
 impl Client {
     /// Lists the pending actions that the caller may see; `after` is an action's id.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn pending_actions(
         &self,
         after: Option<&str>,
@@ -61,9 +58,6 @@ impl Client {
     }
 
     /// Withdraws a pending action. A deleted channel returns, under `name` if there is one.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn undo(&self, id: u64, name: Option<&str>) -> Result<(), ClientError> {
         let body = name.map_or_else(|| json!({}), |name| json!({"name": name}));
         self.write(Method::POST, vec!["undo", &id.to_string()], Some(body), IdempotencyKey::Fresh)
@@ -73,9 +67,6 @@ impl Client {
 
     /// Lets a pending action take effect now, while the disks are full. A
     /// [`confirmed`](crate::AccountSecurity::confirmed) session needs no password.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn discard(&self, id: u64, password: Option<&str>) -> Result<(), ClientError> {
         let (id, body) =
             (id.to_string(), password.map_or_else(|| json!({}), |it| json!({"password": it})));

@@ -17,9 +17,6 @@ pub struct Usage {
 
 impl Client {
     /// Returns the team's resource usage and limits.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn usage(&self) -> Result<Vec<Usage>, ClientError> {
         let page: Page<Usage> = self.get(vec!["admin", "usage"], Vec::new()).await?;
         Ok(page.items)

@@ -38,7 +38,7 @@ impl Person {
     /// Whether the account is a bot.
     #[must_use]
     pub fn is_bot(&self) -> bool {
-        UserFields(&self.more).bot()
+        UserFields::from(&self.more).bot
     }
 
     /// Whether the account is a guest.
@@ -50,15 +50,12 @@ impl Person {
     /// Whether the account is suspended.
     #[must_use]
     pub fn is_suspended(&self) -> bool {
-        UserFields(&self.more).suspended()
+        UserFields::from(&self.more).suspended
     }
 }
 
 impl Client {
     /// Lists users that match a glob, sorted by name; `after` is exclusive.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn users(
         &self,
         glob: Option<&str>,
@@ -69,9 +66,6 @@ impl Client {
     }
 
     /// Lists users that match a glob, with all profile fields.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn people(
         &self,
         glob: Option<&str>,
@@ -82,9 +76,6 @@ impl Client {
     }
 
     /// Lists users whose username, or a word of whose display name, begins with `text`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn find_people(
         &self,
         text: &str,
@@ -98,9 +89,6 @@ impl Client {
 
     /// Lists the users that match all filters: pairs of a parameter of `GET /v1/users`, such as `role` or `state`, and its
     /// value.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn filter_people(
         &self,
         filters: &[(&'static str, &str)],
@@ -113,9 +101,6 @@ impl Client {
     }
 
     /// Changes an account: `{"name": …}`, `{"role": …}`, `{"suspended": …}`, or a guest's end, `{"until": …}`.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
     pub async fn change_user(&self, name: &str, change: Value) -> Result<User, ClientError> {
         let path = vec!["admin", "users", name];
         self.write(Method::PATCH, path, Some(change), IdempotencyKey::Fresh).await?.json()

@@ -1,5 +1,7 @@
 //! Compares typed views with the OpenAPI document. `chatctl` runs this for its own views too.
 
+use serde_json::Value;
+
 use super::*;
 
 fn has_key(document: &Value, schema: &Value, key: &str) -> bool {
@@ -19,4 +21,11 @@ fn every_field_is_in_its_schema() {
             assert!(has_key(&document, schema, key), "{name} has no {key}");
         }
     }
+}
+
+#[test]
+fn a_field_of_another_type_loses_only_itself() {
+    let value = serde_json::json!({"a": {"b": ["c"]}, "bot": "yes", "suspended": true, "unclaimed": true, "status": 2});
+    let fields = format!("{:?}", UserFields::from(value.as_object().unwrap()));
+    assert_eq!(fields.matches("true").count(), 1, "{fields}");
 }

@@ -80,8 +80,12 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
             Some(preview) => client.confirm_shown_time(&preview.time).await?,
             None => client.confirm_time().await?,
         };
-        let TimeConfirmed { node, confirmed, time } =
-            TimeConfirmed::deserialize(&result).unwrap_or_default();
+        let Ok(TimeConfirmed { node: Some(node), confirmed: Some(confirmed), time }) =
+            TimeConfirmed::deserialize(&result)
+        else {
+            let detail = "it does not say whether the date was confirmed".to_owned();
+            return Err(ClientError::Protocol { endpoint: client.preferred().to_string(), detail });
+        };
         let time = visible_line(&time);
         let text = if confirmed {
             format!("node {node} now trusts its clock ({time}): retention deletes by that date")
