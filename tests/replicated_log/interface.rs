@@ -189,6 +189,18 @@ async fn a_node_gets_back_lost_checkpoints_and_a_lost_directory() {
     one.close().await;
 }
 
+/// A child process that another thread is spawning holds the closed node's socket in this way.
+#[tokio::test]
+async fn opening_waits_for_a_port_that_is_about_to_be_free() {
+    let (_directory, directories, nodes) = cluster(1);
+    let held = std::net::UdpSocket::bind(&nodes[0].1).unwrap();
+    let release = async {
+        sleep(Duration::from_millis(500)).await;
+        drop(held);
+    };
+    tokio::join!(open(&directories[0]), release).0.close().await;
+}
+
 #[tokio::test]
 async fn mistakes_are_refused_with_their_fix() {
     let (directory, directories, nodes) = cluster(1);

@@ -43,9 +43,7 @@ use futures_util::FutureExt as _;
 use http_api::HttpError;
 use machine::Chat;
 use replicated_log::{
-    Opening, ReplicatedLog, Stopped,
-    error::CoreError,
-    threads::{broadcast::BroadcastChannels, wait_until_free},
+    Opening, ReplicatedLog, Stopped, error::CoreError, threads::broadcast::BroadcastChannels,
 };
 use tokio::{
     runtime::{Builder, Runtime},
@@ -99,12 +97,9 @@ pub(crate) fn run(config: &Config, link: Option<&LinkPrinter>) -> Result<(), Nod
              the last checkpoint and the log"
         );
         clients = client_runtime()?;
-        clients.block_on(async {
-            if let Some(log) = log {
-                log.close().await;
-            }
-            wait_until_free(config.listen.peer).await;
-        });
+        if let Some(log) = log {
+            clients.block_on(log.close());
+        }
     }
 }
 
@@ -163,7 +158,6 @@ async fn serve(
                 }
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
-                wait_until_free(config.listen.peer).await;
                 let Some(restarted) = start(config, link, signals).await? else { return Ok(()) };
                 node = restarted;
             }

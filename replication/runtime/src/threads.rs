@@ -77,7 +77,7 @@ const QUEUES: QueueLimits =
 const FAILURE_REASON_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for closing peer connections gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// The longest wait for the peer port at a restart. After this time, startup reports the bind error.
+/// The longest wait for the peer port. After this time, startup reports the bind error.
 const PORT_WAIT_MAX: Duration = Duration::from_secs(5);
 const PORT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -292,7 +292,7 @@ impl Deployment {
     }
 
     /// Connects to these peers without taking part in the cluster. They may all have been removed, so it also accepts
-    /// the current members on the peer port. Call [`wait_until_free`] before the node starts.
+    /// the current members on the peer port.
     ///
     /// # Errors
     /// The peer port or the certificates cannot be used.
@@ -310,11 +310,12 @@ impl Deployment {
     }
 }
 
-/// Waits for the peer port during an in-process restart. The old socket closes only when the last task that holds it
-/// ends, which can be slow on a busy machine.
-pub async fn wait_until_free(listen: SocketAddr) {
+/// Waits for the peer port before it is bound. This process's last socket stays open until the last task that holds it
+/// ends, and a child process that any thread is spawning holds a copy of it until its `exec`.
+pub(crate) async fn wait_until_free(listen: SocketAddr) {
     let deadline = Instant::now() + PORT_WAIT_MAX;
-    while UdpSocket::bind(listen).is_err() && Instant::now() < deadline {
+    let is_in_use = |error: std::io::Error| error.kind() == std::io::ErrorKind::AddrInUse;
+    while UdpSocket::bind(listen).is_err_and(is_in_use) && Instant::now() < deadline {
         sleep(PORT_POLL_INTERVAL).await;
     }
 }

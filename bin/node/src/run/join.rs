@@ -11,7 +11,6 @@ use election::NodeId;
 use engine::{
     config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics, site::site,
 };
-use replicated_log::threads::wait_until_free;
 use replication::{Lane, LinkEvent, codec::Packet, quic::Event};
 use tokio::{
     sync::watch,
@@ -65,7 +64,6 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     let path = Genesis::path(data_dir);
     durable_fs::replace_file(&path, &genesis.encode(), Access::Private)?;
     tracing::info!(cluster = %genesis.cluster, "the genesis of the cluster is stored");
-    wait_until_free(config.listen.peer).await;
     Ok(true)
 }
 

@@ -15,6 +15,7 @@ use crate::{
     file_error::chain,
     threads::{
         Booted, Ended, Opened, Running, broadcast::BroadcastChannels, hand_over, resync::resync,
+        wait_until_free,
     },
 };
 
@@ -107,6 +108,7 @@ impl<S: StateMachine> Supervisor<S> {
         self.report(Stage::Loaded(sender));
         let observe = observe.await.map_err(|_cancelled| CoreError::Ended("node"))?;
         let observer = observe(&booted.loaded.start.state);
+        wait_until_free(deployment.listen).await;
         let (running, broadcasts) = Running::start(booted, observer)?;
         self.report(Stage::Started(Box::new(Internals::of(&running)), broadcasts));
         Ok(running)

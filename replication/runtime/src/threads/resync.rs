@@ -37,6 +37,7 @@ pub(crate) async fn resync<S: StateMachine>(
     deployment: Deployment,
 ) -> Result<(), StartError> {
     let disk = Opened::new(Arc::clone(&setup), deployment.clone())?.disk;
+    wait_until_free(deployment.listen).await;
     let (transport, mut events) =
         deployment.dial(setup.node, setup.cluster, setup.seeds.clone())?;
     let (node, clock) = (setup.node, Arc::new(Clock::start()));
@@ -54,7 +55,6 @@ pub(crate) async fn resync<S: StateMachine>(
         }
     };
     drop(events);
-    wait_until_free(deployment.listen).await;
     match (ended.map_err(|_panic| CoreError::Ended("state transfer"))??, peers.halt()) {
         (true, _) => Ok(()),
         (false, Some(halt)) => Err(CoreError::Halted { node, halt }.into()),
