@@ -67,7 +67,11 @@ pub(crate) fn document() -> Value {
     components["headers"] = headers();
     components["parameters"] = parameters();
     components["responses"] = error::STATUSES.iter().map(error_response).collect();
-    require_one_value(&mut components["schemas"]["SetCluster"]);
+    for name in ["SetCluster", "ChangeUserGroup"] {
+        require_one_value(&mut components["schemas"][name]);
+    }
+    let items = &mut components["schemas"]["SetPreferences"]["properties"]["items"];
+    (items["minProperties"], items["maxProperties"]) = (1.into(), chat::batch::PARTS_MAX.into());
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
     code["enum"] = error::CODES.iter().copied().collect();
     code["x-statuses"] =
@@ -243,8 +247,13 @@ impl RouteKind {
 fn require_one_value(schema: &mut Value) {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let choices = fields.map(|(name, field)| {
-        let kind = if field["type"][0] == "boolean" { "boolean" } else { "integer" };
-        json!({"required": [name], "properties": {name: {"type": kind}}})
+        let value = match (field["type"][0].as_str(), field["oneOf"].as_array()) {
+            (Some(kind), _) => json!({"type": kind}),
+            (None, choices) => {
+                choices.into_iter().flatten().find(|it| it["type"] != "null").cloned().into()
+            }
+        };
+        json!({"required": [name], "properties": {name: value}})
     });
     schema["anyOf"] = choices.collect();
     schema["minProperties"] = 1.into();

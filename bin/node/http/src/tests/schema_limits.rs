@@ -46,6 +46,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("patch /v1/me", "display_name", "{}"),
     ("patch /v1/me", "status", "{}"),
     ("put /v1/me/preferences/{key}", "value", "{}"),
+    ("patch /v1/me/preferences", "items", "{}"),
     ("post /v1/tokens", "label", "{}"),
     ("post /v1/tokens", "expires_in", r#"{"label":"CI"}"#),
     ("post /v1/messages", "files", r##"{"to":"#general","text":"hello"}"##),
@@ -107,6 +108,8 @@ impl Probe {
     async fn value(&self, field: &str, schema: &Value, size: u64) -> Value {
         if schema["type"] == "string" {
             return letters(size).into();
+        } else if schema["type"] == "object" {
+            return (0..size).map(|number| (format!("key{number}"), "1")).collect();
         } else if schema["type"] != "array" {
             return size.into();
         }
@@ -150,9 +153,9 @@ fn letters(count: u64) -> String {
 
 /// Sends a request at each limit of the schema, and one just outside it.
 async fn check(what: &str, schema: &Value, request: impl AsyncFn(u64) -> RequestBuilder) {
-    let limit = |keys: [&str; 3]| keys.iter().find_map(|key| schema[*key].as_u64());
-    let min = limit(["minimum", "minItems", "minLength"]).unwrap_or(0);
-    let max = limit(["maximum", "maxItems", "maxLength"]);
+    let limit = |keys: [&str; 4]| keys.iter().find_map(|key| schema[*key].as_u64());
+    let min = limit(["minimum", "minItems", "minLength", "minProperties"]).unwrap_or(0);
+    let max = limit(["maximum", "maxItems", "maxLength", "maxProperties"]);
     let max = max.unwrap_or_else(|| panic!("{what} has no upper limit: {schema}"));
     for size in min.checked_sub(1).into_iter().chain([min, max, max + 1]) {
         let response = TestResponse::of(request(size).await).await;
