@@ -312,7 +312,7 @@ impl Deployment {
 
 /// Waits for the peer port before it is bound. This process's last socket stays open until the last task that holds it
 /// ends, and a child process that any thread is spawning holds a copy of it until its `exec`.
-pub(crate) async fn wait_until_free(listen: SocketAddr) {
+pub async fn wait_until_free(listen: SocketAddr) {
     let deadline = Instant::now() + PORT_WAIT_MAX;
     let is_in_use = |error: std::io::Error| error.kind() == std::io::ErrorKind::AddrInUse;
     while UdpSocket::bind(listen).is_err_and(is_in_use) && Instant::now() < deadline {

@@ -67,9 +67,8 @@ pub(crate) fn document() -> Value {
     components["headers"] = headers();
     components["parameters"] = parameters();
     components["responses"] = error::STATUSES.iter().map(error_response).collect();
-    for name in ["SetCluster", "ChangeUserGroup"] {
-        require_one_value(&mut components["schemas"][name]);
-    }
+    require_one_value(&mut components["schemas"]["SetCluster"], "integer");
+    require_one_value(&mut components["schemas"]["ChangeUserGroup"], "array");
     let items = &mut components["schemas"]["SetPreferences"]["properties"]["items"];
     (items["minProperties"], items["maxProperties"]) = (1.into(), chat::batch::PARTS_MAX.into());
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
@@ -243,17 +242,12 @@ impl RouteKind {
 }
 
 /// Requires that at least one of an object's optional fields is not null. Generators of requests handle these
-/// alternatives, but not the shorter form with `not`.
-fn require_one_value(schema: &mut Value) {
+/// alternatives, but not the shorter form with `not`. `named_kind` is the type of the fields that refer to a named schema.
+fn require_one_value(schema: &mut Value, named_kind: &str) {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let choices = fields.map(|(name, field)| {
-        let value = match (field["type"][0].as_str(), field["oneOf"].as_array()) {
-            (Some(kind), _) => json!({"type": kind}),
-            (None, choices) => {
-                choices.into_iter().flatten().find(|it| it["type"] != "null").cloned().into()
-            }
-        };
-        json!({"required": [name], "properties": {name: value}})
+        let kind = field["type"][0].as_str().unwrap_or(named_kind);
+        json!({"required": [name], "properties": {name: {"type": kind}}})
     });
     schema["anyOf"] = choices.collect();
     schema["minProperties"] = 1.into();

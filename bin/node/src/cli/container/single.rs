@@ -47,7 +47,7 @@ const PUBLIC_KEYS: [(&str, &str); 7] = [
 
 /// Prints the team's link when the node is ready.
 #[derive(Clone, Debug)]
-pub(super) struct LinkPrinter {
+pub(crate) struct LinkPrinter {
     volume: PathBuf,
     config: Config,
 }
