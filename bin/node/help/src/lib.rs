@@ -4,6 +4,7 @@
 //! - All content is fixed at build time. A response needs no chat state, file or other server.
 //! - A page runs no script, and a search's words appear in it only as text.
 
+mod index;
 mod layout;
 mod search;
 #[cfg(test)]

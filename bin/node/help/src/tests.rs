@@ -153,7 +153,7 @@ fn a_finding_leads_to_its_page() {
 }
 
 #[test]
-fn a_search_ranks_headings_first_and_needs_every_word() {
+fn a_search_ranks_headings_first() {
     for (query, best) in [
         ("Fencing", "/help/operations/fault-tolerance#fencing"),
         ("keyboard SHORTCUTS", "/help/user/shortcuts#keyboard-shortcuts"),
@@ -161,8 +161,67 @@ fn a_search_ranks_headings_first_and_needs_every_word() {
         assert_eq!(results(&search(query).1)[0], best);
     }
     assert!(search("fencing").1.contains("<mark>fencing"));
-    assert_eq!(results(&search("fencing zebra").1), [""; 0]);
-    assert_eq!(results(&search("e").1).len(), RESULTS_MAX);
+    assert_eq!(results(&search("node").1).len(), RESULTS_MAX);
+}
+
+#[test]
+fn a_search_ignores_punctuation_endings_and_unknown_words() {
+    let plain = search("reminder").1;
+    assert!(!results(&plain).is_empty());
+    for query in ["\"Reminders\"", "What's a reminder?", "reminder, zebra"] {
+        assert_eq!(results(&search(query).1), results(&plain), "{query}");
+    }
+    for query in ["zebra", "?", "how do I"] {
+        assert_eq!(results(&search(query).1), [""; 0], "{query}");
+    }
+}
+
+#[test]
+fn a_search_matches_and_marks_other_forms_of_a_word() {
+    for (query, marked) in [("polls", "poll"), ("authentic", "authenticat"), ("emails", "e-mail")] {
+        assert!(search(query).1.contains(&format!("<mark>{marked}")), "{query}");
+    }
+}
+
+#[test]
+fn a_rare_word_outweighs_a_common_one() {
+    assert!(results(&search("message fencing").1)[0].ends_with("#fencing"));
+}
+
+/// The preference for the members' pages must not hide the others.
+#[test]
+fn an_operators_query_finds_its_page_among_the_first_three_results() {
+    assert_found(&[
+        ("lost disk", "operations/disaster-recovery"),
+        ("dead_after", "operations/fault-tolerance"),
+        ("how do I restore a backup?", "operations/restore"),
+        ("nginx", "operations/proxies"),
+        ("audit log", "admin/permissions"),
+        ("message retention", "admin/retention"),
+        ("incoming webhook", "api/incoming-webhooks"),
+    ]);
+}
+
+#[test]
+fn a_members_question_finds_its_page_among_the_first_three_results() {
+    let lines = include_str!("questions.txt").lines();
+    let questions = Vec::from_iter(lines.filter_map(|line| line.split_once(" | ")));
+    assert!(questions.len() >= 40, "{}", questions.len());
+    assert_found(&questions);
+}
+
+/// Checks that each question's page, below `/help`, is among its first three results.
+fn assert_found(questions: &[(&str, &str)]) {
+    let mut missed = Vec::new();
+    for (question, page) in questions {
+        let html = search(question).1;
+        let found = results(&html);
+        let best = &found[..found.len().min(3)];
+        if !best.iter().any(|url| url.starts_with(&format!("/help/{page}#"))) {
+            missed.push(format!("{question}: expected {page}, found {}", best.join(" ")));
+        }
+    }
+    assert!(missed.is_empty(), "{} missed: {missed:#?}", missed.len());
 }
 
 #[test]
