@@ -11,15 +11,12 @@ use crate::PROGRAMS;
 
 /// Returns a new token and the response's log index, or `None` if the node refuses `token`.
 async fn renew(cluster: &Cluster, id: u64, token: &str) -> Option<(String, u64)> {
-    let request = cluster.http().post(format!("{}/v1/token", cluster.url(id)));
-    let response = request.bearer_auth(token).send().await.unwrap();
-    if response.status() == 401 {
+    let response = cluster.api(id).with_token(token).send_once("POST /v1/token", Value::Null).await;
+    if response.status == 401 {
         return None;
     }
-    assert_eq!(response.status(), 200);
-    let index = response.headers()["holdfast-index"].to_str().unwrap().parse().unwrap();
-    let body: Value = response.json().await.unwrap();
-    Some((body["token"].as_str().unwrap().to_owned(), index))
+    assert_eq!(response.status, 200);
+    Some((response.json()["token"].as_str().unwrap().to_owned(), response.number("holdfast-index")))
 }
 
 #[tokio::test(flavor = "multi_thread")]

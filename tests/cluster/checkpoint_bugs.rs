@@ -222,10 +222,7 @@ async fn a_backup_that_does_not_load_is_saved_but_fails_and_replaces_no_good_one
         name_team(&cli, FATAL_NAME);
         assert!(cli.expect(4, &command).contains("the state does not load"));
         assert!(fs::read(&file).unwrap() == good_download);
-        let plain = cluster
-            .http()
-            .get(format!("{}/v1/admin/backup", cluster.url(1)))
-            .bearer_auth(owner.token().unwrap());
+        let plain = cluster.api_as(&owner, 1).request("GET /v1/admin/backup");
         async { plain.send().await?.bytes().await }.await.unwrap_err();
         await_error(&owner, "the backup failed its check").await;
         let kept = backups(dir, 1);

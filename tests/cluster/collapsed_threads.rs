@@ -24,17 +24,17 @@ async fn upgraded_cluster() -> Cluster {
     cluster.spawn_all().await;
     let ann = cluster.client(&[1]);
     ann.register("ann", PASSWORD, None).await.unwrap();
-    let (http, url, key) = (cluster.http(), cluster.url(1).to_owned(), Uuid::now_v7().to_string());
+    let (api, key) = (cluster.api(1), Some(Uuid::now_v7()));
+    let body = json!({"name": "ann", "password": PASSWORD});
     let log_in = async || {
-        let request = http.post(format!("{url}/v1/login")).header("Idempotency-Key", &key);
-        let request = request.header("User-Agent", "chatctl/1");
-        let sent = request.json(&json!({"name": "ann", "password": PASSWORD})).send().await;
-        sent.unwrap().status().is_success()
+        let request =
+            api.request_with("POST /v1/login", &body, key).header("User-Agent", "chatctl/1");
+        request.send().await.unwrap().status().is_success()
     };
     eventually("the login succeeds", &log_in).await;
-    let early = http.post(format!("{url}/v1/read-all")).bearer_auth(ann.token().unwrap()).send();
-    let early: Value = early.await.unwrap().json().await.unwrap();
-    assert_eq!(early["error"]["code"], "upgrade_under_way");
+    let early =
+        api.with_token(&ann.token().unwrap()).send_once("POST /v1/read-all", Value::Null).await;
+    assert_eq!(early.json()["error"]["code"], "upgrade_under_way");
 
     cluster.terminate(3).await;
     cluster.set_feature_level(3, NEWEST_LEVEL);

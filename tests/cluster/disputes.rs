@@ -103,8 +103,8 @@ async fn an_outvoted_release_refuses_clients_and_the_right_one_heals_it() {
     })
     .await;
     for path in ["/readyz", "/v1/me", "/v1/me?consistency=stale"] {
-        let request = cluster.http().get(format!("{}{path}", cluster.url(1)));
-        let response = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
+        let response =
+            cluster.api_as(&owner, 1).request(&format!("GET {path}")).send().await.unwrap();
         // A node that cannot serve passes its clients on to one that can.
         let is_forwarded = response.status() == 200 && path != "/readyz";
         assert!(response.status() == 503 || is_forwarded, "{path}: {response:?}");

@@ -14,6 +14,7 @@ use std::{
 use chatctl::Client;
 use serde_json::json;
 use tests::{
+    api::ApiResponse,
     cluster::{Cluster, eventually},
     operator_cli::{Cli, send, status_where, summary},
     workload::set_up_channel,
@@ -154,15 +155,11 @@ async fn a_drill_needs_permission_and_runs_once() {
             .contains("--yes")
     );
 
-    let (url, key) =
-        (format!("{}/v1/admin/cluster/nodes/2/fence", trio.cluster.url(1)), uuid::Uuid::now_v7());
+    let key = Some(uuid::Uuid::now_v7());
     for _retry in 0..2 {
-        let request = trio.cluster.http().post(&url).bearer_auth(trio.owner.token().unwrap());
-        let response = request.header("Idempotency-Key", key.to_string()).send().await.unwrap();
-        assert_eq!(
-            response.json::<serde_json::Value>().await.unwrap(),
-            json!({"by": 1, "drill": 1})
-        );
+        let api = trio.cluster.api_as(&trio.owner, 1);
+        let request = api.request_with("POST /v1/admin/cluster/nodes/2/fence", &json!(null), key);
+        assert_eq!(ApiResponse::of(request).await.json(), json!({"by": 1, "drill": 1}));
     }
     assert_eq!(code(trio.client(1).start_fence_drill(3).await), "fence_running");
     fs::write(trio.file(1, "finish"), "").unwrap();

@@ -354,10 +354,10 @@ async fn a_node_that_an_earlier_release_mixed_up_leaks_nothing_and_verify_finds_
     cluster.spawn_all().await;
     cluster.converged(&owner).await;
     for path in ["/v1/channels/general/messages", "/v1/search?q=secret"] {
-        let request = cluster.http().get(format!("{}{path}", cluster.url(returning)));
-        let response = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
-        assert_eq!(response.status(), 503, "{path}");
-        assert!(!response.text().await.unwrap().contains("secret"));
+        let api = cluster.api_as(&owner, returning);
+        let response = api.send_once(&format!("GET {path}"), Value::Null).await;
+        assert_eq!(response.status, 503, "{path}");
+        assert!(!response.text().contains("secret"));
     }
     let output = OwnerCli::login(&cluster).run(&cluster, &["cluster", "verify"]);
     let error = String::from_utf8(output.stderr).unwrap();

@@ -112,9 +112,7 @@ async fn a_link_is_fetched_once_within_the_policy_survives_a_failover_and_is_era
     let log: String = (1..=3).map(|node| cluster.log(node)).collect();
     let is_refusal = |line: &str| line.contains("127.0.0.1") && line.contains("previews.allow");
     assert!(log.lines().any(is_refusal) && !log.contains("/forbidden"), "{log}");
-    let download =
-        cluster.http().get(format!("{}{file}", cluster.url(2))).bearer_auth(owner.token().unwrap());
-    assert!(download.send().await.unwrap().bytes().await.unwrap() == image(IMAGE_BYTES_MAX));
+    assert!(cluster.api_as(&owner, 2).download(&file).await == image(IMAGE_BYTES_MAX));
 
     let (leader, slow) = (cluster.leader(&owner).await, post("/slow").await);
     eventually("the leader fetches", async || requests("/slow") > 0).await;

@@ -7,7 +7,10 @@ use std::{
 };
 
 use chatctl::Outgoing;
-use tests::cluster::{Cluster, eventually};
+use tests::{
+    api::ApiResponse,
+    cluster::{Cluster, eventually},
+};
 
 use crate::PROGRAMS;
 
@@ -146,10 +149,9 @@ fn check_rising(before: &Samples, after: &Samples) {
 }
 
 async fn scrape(cluster: &Cluster, id: u64) -> Samples {
-    let url = format!("{}/metrics", cluster.url(id));
-    let response = cluster.http().get(url).bearer_auth(TOKEN).send().await.unwrap();
-    assert_eq!(response.status(), 200, "node {id}");
-    let text = response.text().await.unwrap();
+    let response = ApiResponse::of(cluster.api(id).with_token(TOKEN).request("GET /metrics")).await;
+    assert_eq!(response.status, 200, "node {id}");
+    let text = response.text();
     for secret in SECRETS {
         assert!(!text.contains(secret), "{secret} in the metrics");
     }
@@ -158,7 +160,7 @@ async fn scrape(cluster: &Cluster, id: u64) -> Samples {
 
 /// Returns a gauge of one node, or `None` if the node does not export it or cannot check the token.
 pub(crate) async fn gauge(cluster: &Cluster, id: u64, token: &str, name: &str) -> Option<u64> {
-    let request = cluster.http().get(format!("{}/metrics", cluster.url(id))).bearer_auth(token);
+    let request = cluster.api(id).with_token(token).request("GET /metrics");
     let text = request.send().await.ok()?.text().await.ok()?;
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }

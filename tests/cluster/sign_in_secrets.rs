@@ -10,9 +10,9 @@ use std::{
 };
 
 use engine::seal::{Purpose, SEAL_KEY_FILE, SealKey};
-use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
+    api::text,
     cluster::{Cluster, PASSWORD, eventually},
     oidc_provider::{CLIENT_SECRET, OidcProvider},
     push_service::{self, PushService},
@@ -97,29 +97,18 @@ impl Drop for PendingLogin {
     }
 }
 
-#[track_caller]
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
-}
-
 /// Sends a browser's request, and retries it on the running nodes while they are unavailable.
-async fn request(cluster: &Cluster, method: Method, path: &str, token: &str, body: Value) -> Value {
-    let (http, key) = (cluster.http(), Uuid::now_v7().to_string());
+async fn post(cluster: &Cluster, path: &str, token: &str, body: Value) -> Value {
+    let (api, key) = (cluster.api(1).with_token(token), Some(Uuid::now_v7()));
     let mut nodes = cluster.ids().into_iter().filter(|id| cluster.is_started(*id)).cycle();
     let mut result = Value::Null;
     eventually(&format!("{path} succeeds"), async || {
-        let url = format!("{}{path}", cluster.url(nodes.next().unwrap()));
-        let mut request = http.request(method.clone(), url);
-        if method != Method::GET {
-            request = request.header("idempotency-key", &key).json(&body);
-        }
-        if !token.is_empty() {
-            request = request.bearer_auth(token);
-        }
+        let request =
+            api.on(nodes.next().unwrap()).request_with(&format!("POST {path}"), &body, key);
         let Ok(response) = request.send().await else { return false };
         let status = response.status();
         result = response.json().await.unwrap();
-        assert!(status.is_success() || status.is_server_error(), "{path}: {result}");
+        assert!(status.is_success() || status.as_u16() > 500, "{path}: {result}");
         status.is_success()
     })
     .await;
@@ -176,10 +165,10 @@ impl World {
     /// Takes Ann through the provider, and returns the response of `POST /v1/sso/finish`.
     async fn visit_provider(&self, cluster: &Cluster, purpose: &str, token: &str) -> Value {
         let start = json!({"purpose": purpose});
-        let started = request(cluster, Method::POST, "/v1/sso/start", token, start).await;
+        let started = post(cluster, "/v1/sso/start", token, start).await;
         let claims = json!({"sub": "7", "preferred_username": "ann"});
         let finish = self.provider.authorize(&started, claims);
-        request(cluster, Method::POST, "/v1/sso/finish", token, finish).await
+        post(cluster, "/v1/sso/finish", token, finish).await
     }
 
     /// Signs Ann's browser in, and returns its session token.
@@ -187,7 +176,7 @@ impl World {
         let mut response = self.visit_provider(cluster, "login", "").await;
         if let Some(code) = code {
             let body = json!({"ticket": response["second_factor_ticket"], "code": code});
-            response = request(cluster, Method::POST, "/v1/sso/verify", "", body).await;
+            response = post(cluster, "/v1/sso/verify", "", body).await;
         }
         self.secrets.add("a session token", text(&response["token"]));
         text(&response["token"]).to_owned()
@@ -204,7 +193,7 @@ impl World {
         self.visit_provider(cli.cluster, "confirm", browser).await;
         let body =
             json!({"token_hash": login.token_hash, "code": code, "share_confirmation": true});
-        request(cli.cluster, Method::POST, "/v1/me/approvals", browser, body).await;
+        post(cli.cluster, "/v1/me/approvals", browser, body).await;
         let response = login.next_object();
         assert!(response["user"]["name"] == "ann" && response["expires"].is_string(), "{response}");
         assert!(login.child.wait().unwrap().success());
@@ -212,8 +201,7 @@ impl World {
     }
 
     async fn subscribe(&self, cluster: &Cluster, browser: &str, device: &str) {
-        request(cluster, Method::POST, "/v1/me/push", browser, self.push.subscription(device))
-            .await;
+        post(cluster, "/v1/me/push", browser, self.push.subscription(device)).await;
     }
 
     /// Checks that a direct message and a test notification reach Ann's only device, and removes it.
@@ -235,9 +223,9 @@ impl World {
     async fn record_metrics_and_audit_log(&mut self, cli: &Profiles<'_>) {
         let (cluster, token) = (cli.cluster, stored_token(cli, "owner"));
         for id in cluster.ids().into_iter().filter(|id| cluster.is_started(*id)) {
-            let metrics = cluster.http().get(format!("{}/metrics", cluster.url(id)));
-            let metrics = metrics.bearer_auth(&token).send().await.unwrap();
-            self.responses.push((metrics.text().await.unwrap(), "# TYPE holdfast_"));
+            let metrics =
+                cluster.api(id).with_token(&token).send_once("GET /metrics", Value::Null).await;
+            self.responses.push((metrics.text(), "# TYPE holdfast_"));
         }
         let audit = cli.stdout("owner", &["admin", "audit", "-o", "json"]);
         self.responses.push((audit, "require_second_factor"));

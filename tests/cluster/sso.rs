@@ -6,10 +6,10 @@ use std::fs;
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use memchr::memmem;
-use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tests::{
+    api::{Api, ApiResponse, outcome},
     cluster::{Cluster, PASSWORD, eventually},
     oidc_provider::{CLIENT_SECRET, Health, LABEL, OidcProvider},
 };
@@ -27,7 +27,7 @@ const WAITING_PER_ADDRESS_MAX: usize = 8;
 struct Team {
     cluster: Cluster,
     provider: OidcProvider,
-    http: reqwest::Client,
+    api: Api,
     /// The node that gets the requests.
     node: u64,
     owner: String,
@@ -44,29 +44,31 @@ impl Team {
         let cluster =
             Cluster::start_with(PROGRAMS, nodes, &(provider.config() + lines + CONFIG)).await;
         let owner = cluster.owner().await.token().unwrap();
-        Self { http: cluster.http(), cluster, provider, node: 1, owner }
+        Self { api: cluster.api(1), cluster, provider, node: 1, owner }
     }
 
-    /// Builds a request from a line such as `GET /v1/me`. An empty token or a null body is left out.
-    fn request(&self, line: &str, token: &str, body: &Value) -> RequestBuilder {
-        let (method, path) = line.split_once(' ').unwrap();
-        let url = format!("{}{path}", self.cluster.url(self.node));
-        let request = self.http.request(method.parse::<Method>().unwrap(), url);
-        let request = if token.is_empty() { request } else { request.bearer_auth(token) };
-        if body.is_null() { request } else { request.json(body) }
+    /// The client for the current node. An empty token makes it anonymous.
+    fn api(&self, token: &str) -> Api {
+        self.api.on(self.node).with_token(token)
     }
 
     async fn call(&self, line: &str, token: &str, body: Value) -> Value {
-        send(self.request(line, token, &body)).await
+        self.api(token).send_once(line, body).await.json()
+    }
+
+    /// Sends a request once, and asserts its error code or `ok`.
+    async fn expect(&self, line: &str, token: &str, body: Value, expected: &str) {
+        let response = self.call(line, token, body).await;
+        assert_eq!(outcome(&response), expected, "{line}: {response}");
     }
 
     async fn post_with_key(&self, path: &str, key: Uuid, body: &Value) -> Value {
-        let request = self.request(&format!("POST {path}"), "", body);
-        send(request.header("idempotency-key", key.to_string())).await
+        let request = self.api("").request_with(&format!("POST {path}"), body, Some(key));
+        ApiResponse::of(request).await.json()
     }
 
     async fn set(&self, settings: Value) {
-        assert_eq!(code(&self.call("PATCH /v1/admin/settings", &self.owner, settings).await), "ok");
+        self.expect("PATCH /v1/admin/settings", &self.owner, settings, "ok").await;
     }
 
     /// Starts a flow, and returns the body for `POST /v1/sso/finish`.
@@ -134,18 +136,8 @@ impl Team {
     }
 }
 
-async fn send(request: RequestBuilder) -> Value {
-    let body = request.send().await.unwrap().bytes().await.unwrap();
-    if body.is_empty() { Value::Null } else { serde_json::from_slice(&body).unwrap() }
-}
-
 fn person(name: &str) -> Value {
     json!({"sub": format!("subject-of-{name}"), "preferred_username": name})
-}
-
-/// The error code of a response, or `ok`.
-fn code(response: &Value) -> &str {
-    response["error"]["code"].as_str().unwrap_or("ok")
 }
 
 #[track_caller]
@@ -176,7 +168,7 @@ async fn sign_in_survives_the_leader_and_a_restore_and_writes_no_secret() {
     team.node = team.node % 3 + 1;
     assert_eq!(team.post_with_key("/v1/sso/finish", key, &callback).await, session);
     assert_eq!(team.exchanges(), 1, "a retry does not reach the provider");
-    assert_eq!(code(&team.call("POST /v1/sso/finish", "", callback.clone()).await), "sso_failed");
+    team.expect("POST /v1/sso/finish", "", callback.clone(), "sso_failed").await;
 
     team.provider.stand_in().rotate_key();
     assert_eq!(username(&team.sign_in("ann").await), "ann");
@@ -187,15 +179,13 @@ async fn sign_in_survives_the_leader_and_a_restore_and_writes_no_secret() {
     team.cluster.kill(team.node);
     team.cluster.spawn(team.node);
     team.cluster.ready(team.node).await;
-    team.http = team.cluster.http();
+    team.api = team.cluster.api(1);
     assert_eq!(username(&team.sign_in("ann").await), "ann");
 
     let backup = team.cluster.dir().join("team.backup");
-    for (line, file) in
-        [("GET /v1/admin/backup", &backup), ("GET /metrics", &backup.with_extension("txt"))]
+    for (path, file) in [("/v1/admin/backup", &backup), ("/metrics", &backup.with_extension("txt"))]
     {
-        let response = team.request(line, &team.owner, &Value::Null).send().await.unwrap();
-        fs::write(file, response.error_for_status().unwrap().bytes().await.unwrap()).unwrap();
+        fs::write(file, team.api(&team.owner).download(path).await).unwrap();
     }
     team.cluster.kill_all(&[team.node, 6 - leader - team.node]);
     let mut secrets = team.provider.stand_in().issued.clone();
@@ -228,17 +218,17 @@ async fn accounts_come_from_the_sign_up_rule_an_invite_or_a_link() {
 }
 
 async fn check_sign_up(team: &Team) {
-    assert_eq!(code(&team.sign_in("ann").await), "sso_account_unknown");
+    assert_eq!(outcome(&team.sign_in("ann").await), "sso_account_unknown");
     let invite = json!({"token": team.invite().await});
     let claims = json!({"sub": "subject-of-ann", "email": "Ann@example.org", "name": " Ann\nLee"});
     let ann = token(&team.flow("", invite.clone(), claims).await);
     let me = team.call("GET /v1/me", &ann, Value::Null).await;
     assert_eq!([&me["name"], &me["display_name"], &me["role"]], ["ann", "Ann Lee", "member"]);
-    assert_ne!(code(&team.flow("", invite, person("bob")).await), "ok", "the invite is used up");
+    assert_ne!(outcome(&team.flow("", invite, person("bob")).await), "ok", "the invite is used up");
 
     team.set(json!({"sso_signup": true, "sso_group": "staff"})).await;
     let bob_in = |group| json!({"sub": "b", "preferred_username": "bob", "groups": ["all", group]});
-    assert_eq!(code(&team.flow("", json!({}), bob_in("Staff")).await), "sso_account_unknown");
+    assert_eq!(outcome(&team.flow("", json!({}), bob_in("Staff")).await), "sso_account_unknown");
     assert_eq!(username(&team.flow("", json!({}), bob_in("staff")).await), "bob");
 
     team.set(json!({"sso_group": ""})).await;
@@ -246,46 +236,46 @@ async fn check_sign_up(team: &Team) {
     assert_eq!(namesake["user"], json!({"name": "owner-2", "role": "member"}));
 
     team.call("PATCH /v1/admin/users/ann", &team.owner, json!({"suspended": true})).await;
-    assert_eq!(code(&team.sign_in("ann").await), "account_suspended");
+    assert_eq!(outcome(&team.sign_in("ann").await), "account_suspended");
     team.set(json!({"sso_signup": false})).await;
 }
 
 async fn check_linking(team: &Team) {
     let cat = team.register("cat").await;
-    assert_eq!(code(&team.sign_in("cat").await), "sso_account_unknown", "a name links nothing");
+    assert_eq!(outcome(&team.sign_in("cat").await), "sso_account_unknown", "a name links nothing");
     for (session, start, expected) in [
         ("", json!({"purpose": "link", "password": PASSWORD}), "unauthenticated"),
         (&cat, json!({"purpose": "link"}), "confirmation_required"),
         (&cat, json!({"purpose": "link", "password": "not the password"}), "bad_credentials"),
         (&cat, json!({"purpose": "confirm"}), "no_such_identity"),
     ] {
-        assert_eq!(code(&team.call("POST /v1/sso/start", session, start).await), expected);
+        team.expect("POST /v1/sso/start", session, start, expected).await;
     }
     let link = json!({"purpose": "link", "password": PASSWORD});
     for (name, expected) in [("ann", "identity_taken"), ("cat", "ok")] {
         let callback = team.begin(&cat, link.clone(), person(name)).await;
         // The second request is a retry.
         for _ in 0..2 {
-            assert_eq!(
-                code(&team.call("POST /v1/sso/finish", "", callback.clone()).await),
-                expected
-            );
+            team.expect("POST /v1/sso/finish", "", callback.clone(), expected).await;
         }
     }
     assert_eq!(username(&team.sign_in("cat").await), "cat");
     let unlinked = team.call("DELETE /v1/me/identity", &cat, json!({"password": PASSWORD})).await;
-    assert_eq!((code(&unlinked), code(&team.sign_in("cat").await)), ("ok", "sso_account_unknown"));
+    assert_eq!(
+        (outcome(&unlinked), outcome(&team.sign_in("cat").await)),
+        ("ok", "sso_account_unknown")
+    );
 
     let callback = team.begin(&cat, link, person("cat")).await;
     team.call("POST /v1/logout", &cat, Value::Null).await;
-    assert_eq!(code(&team.call("POST /v1/sso/finish", "", callback).await), "session_ended");
+    team.expect("POST /v1/sso/finish", "", callback, "session_ended").await;
 
     let reset = team.call("POST /v1/admin/users/cat/reset", &team.owner, Value::Null).await;
     let start = json!({"token": reset["link"]});
     assert_eq!(username(&team.flow("", start.clone(), person("kitty")).await), "cat");
     assert_eq!(username(&team.sign_in("kitty").await), "cat");
-    assert_ne!(code(&team.flow("", start, person("eve")).await), "ok", "the link is used up");
-    assert_eq!(code(&team.log_in("cat").await), "bad_credentials");
+    assert_ne!(outcome(&team.flow("", start, person("eve")).await), "ok", "the link is used up");
+    assert_eq!(outcome(&team.log_in("cat").await), "bad_credentials");
 }
 
 async fn check_linking_with_a_group(team: &Team) {
@@ -294,9 +284,9 @@ async fn check_linking_with_a_group(team: &Team) {
     let link = json!({"purpose": "link", "password": PASSWORD});
     let dan_in = |group| json!({"sub": "d", "groups": [group]});
     let callback = team.begin(&dan, link.clone(), dan_in("guests")).await;
-    let refused = team.request("POST /v1/sso/finish", "", &callback).send().await.unwrap();
-    assert_eq!(refused.status(), 403);
-    assert_eq!(code(&refused.json().await.unwrap()), "sso_failed");
+    let refused = team.api("").send_once("POST /v1/sso/finish", callback).await;
+    assert_eq!(refused.status, 403);
+    assert_eq!(outcome(&refused.json()), "sso_failed");
     assert_eq!(team.call("GET /v1/me/security", &dan, Value::Null).await["sso_linked"], false);
     assert_eq!(team.flow(&dan, link.clone(), dan_in("staff")).await, json!({}));
     assert_eq!(team.flow(&team.owner, link, person("boss")).await, json!({}), "owners are exempt");
@@ -312,14 +302,14 @@ async fn check_tickets(team: &Team) {
         let mut callback = own.clone();
         callback[field] = value.clone();
         assert_eq!(
-            code(&team.call("POST /v1/sso/finish", "", callback).await),
+            outcome(&team.call("POST /v1/sso/finish", "", callback).await),
             "sso_failed",
             "{field}"
         );
     }
     let wrong_step =
         team.verify(&json!({"second_factor_ticket": own["ticket"]}), &json!("123456")).await;
-    assert_eq!(code(&wrong_step), "sso_failed");
+    assert_eq!(outcome(&wrong_step), "sso_failed");
     assert_eq!(username(&team.call("POST /v1/sso/finish", "", own).await), "cat");
 }
 
@@ -335,28 +325,22 @@ async fn check_confirmation(team: &Team) {
     let ann = token(&team.sign_in("ann").await);
     let program = "the-token-of-a-program";
     let approve = async || team.approve(&ann, program, json!({})).await;
-    assert_eq!(code(&team.confirm(&ann, person("bob")).await), "identity_mismatch");
+    assert_eq!(outcome(&team.confirm(&ann, person("bob")).await), "identity_mismatch");
     let stale = json!({"sub": "subject-of-ann", "auth_time": 1});
-    assert_eq!(code(&team.confirm(&ann, stale).await), "sso_failed");
-    assert_eq!(code(&approve().await), "confirmation_required");
-    assert_eq!(code(&team.call("DELETE /v1/me", &ann, json!({})).await), "confirmation_required");
+    assert_eq!(outcome(&team.confirm(&ann, stale).await), "sso_failed");
+    assert_eq!(outcome(&approve().await), "confirmation_required");
+    team.expect("DELETE /v1/me", &ann, json!({}), "confirmation_required").await;
 
     assert_eq!(team.confirm(&ann, person("ann")).await, json!({}));
     assert_eq!(approve().await, json!({}));
     assert_eq!(team.call("GET /v1/me", program, Value::Null).await["name"], "ann");
     assert!(!team.is_confirmed(program).await);
-    assert_eq!(
-        code(&team.call("DELETE /v1/me", program, json!({})).await),
-        "confirmation_required"
-    );
+    team.expect("DELETE /v1/me", program, json!({}), "confirmation_required").await;
     let trusted = "the-token-of-a-trusted-program";
     assert_eq!(team.approve(&ann, trusted, json!({"share_confirmation": true})).await, json!({}));
     assert!(team.is_confirmed(trusted).await);
-    assert_eq!(
-        code(&team.call("DELETE /v1/me/identity", &ann, json!({})).await),
-        "password_required"
-    );
-    assert_eq!(code(&team.call("DELETE /v1/me", &ann, json!({})).await), "ok");
+    team.expect("DELETE /v1/me/identity", &ann, json!({}), "password_required").await;
+    team.expect("DELETE /v1/me", &ann, json!({}), "ok").await;
     assert_eq!(username(&team.sign_in("ann").await), "ann-2");
 }
 
@@ -365,8 +349,8 @@ async fn check_approval_needs_the_code(team: &Team, recovery_code: &Value) {
     for (body, expected) in
         [(json!({}), "second_factor_required"), (json!({"code": "wrong"}), "second_factor_invalid")]
     {
-        assert_eq!(code(&team.approve(&team.owner, program, body).await), expected);
-        assert_eq!(code(&team.call("GET /v1/me", program, Value::Null).await), "session_ended");
+        assert_eq!(outcome(&team.approve(&team.owner, program, body).await), expected);
+        team.expect("GET /v1/me", program, Value::Null, "session_ended").await;
     }
     assert_eq!(team.approve(&team.owner, program, json!({"code": recovery_code})).await, json!({}));
     assert_eq!(team.call("GET /v1/me", program, Value::Null).await["name"], "owner");
@@ -380,10 +364,7 @@ async fn check_second_factor(team: &Team) {
 
     let enroll_bob = async || {
         let bob = token(&team.sign_in("bob").await);
-        assert_eq!(
-            code(&team.call("GET /v1/channels", &bob, Value::Null).await),
-            "enrollment_required"
-        );
+        team.expect("GET /v1/channels", &bob, Value::Null, "enrollment_required").await;
         assert_eq!(team.confirm(&bob, person("bob")).await, json!({}));
         team.enroll(&bob).await
     };
@@ -392,24 +373,28 @@ async fn check_second_factor(team: &Team) {
     assert_eq!(pending.as_object().unwrap().keys().collect::<Vec<_>>(), ["second_factor_ticket"]);
     let ticket = &pending["second_factor_ticket"];
     let wrong_step = json!({"ticket": ticket, "code": "", "state": ""});
-    assert_eq!(code(&team.call("POST /v1/sso/finish", "", wrong_step).await), "sso_failed");
-    assert_eq!(code(&team.verify(&pending, &json!("wrong")).await), "second_factor_invalid");
+    team.expect("POST /v1/sso/finish", "", wrong_step, "sso_failed").await;
+    assert_eq!(outcome(&team.verify(&pending, &json!("wrong")).await), "second_factor_invalid");
     let (key, body) = (Uuid::now_v7(), json!({"ticket": ticket, "code": codes[0]}));
     let session = team.post_with_key("/v1/sso/verify", key, &body).await;
     assert_eq!(username(&session), "bob");
     assert_eq!(team.post_with_key("/v1/sso/verify", key, &body).await, session);
-    assert_eq!(code(&team.verify(&pending, &codes[1]).await), "sso_failed", "the ticket is used");
+    assert_eq!(
+        outcome(&team.verify(&pending, &codes[1]).await),
+        "sso_failed",
+        "the ticket is used"
+    );
 
     let pending = team.sign_in("bob").await;
     team.call("DELETE /v1/admin/users/bob/totp", &team.owner, Value::Null).await;
     assert_eq!(
-        code(&team.verify(&pending, &codes[1]).await),
+        outcome(&team.verify(&pending, &codes[1]).await),
         "sso_failed",
         "the factor is removed"
     );
     let codes = enroll_bob().await;
     assert_eq!(
-        code(&team.verify(&pending, &codes[0]).await),
+        outcome(&team.verify(&pending, &codes[0]).await),
         "sso_failed",
         "the factor is another"
     );
@@ -425,27 +410,26 @@ async fn owners_keep_their_password_while_the_provider_is_down() {
         (&setup["password_login"], &setup["sso"]),
         (&json!(false), &json!({"label": LABEL}))
     );
-    assert_eq!(code(&team.log_in("ann").await), "password_login_disabled");
+    assert_eq!(outcome(&team.log_in("ann").await), "password_login_disabled");
     let callback = team.begin("", json!({}), person("bob")).await;
 
     team.provider.set_health(Health::Stalled);
     team.cluster.kill(1);
     team.cluster.spawn_all().await;
-    team.http = team.cluster.http();
+    team.api = team.cluster.api(1);
     let start = || team.call("POST /v1/sso/start", "", json!({}));
     let mut waiting: FuturesUnordered<_> = (0..=WAITING_PER_ADDRESS_MAX).map(|_| start()).collect();
-    assert_eq!(code(&waiting.next().await.unwrap()), "too_fast");
+    assert_eq!(outcome(&waiting.next().await.unwrap()), "too_fast");
     assert_eq!(username(&team.log_in("owner").await), "owner");
 
     team.provider.set_health(Health::Down);
     while let Some(response) = waiting.next().await {
-        assert_eq!(code(&response), "sso_unavailable");
+        assert_eq!(outcome(&response), "sso_unavailable");
     }
-    let finish = team.request("POST /v1/sso/finish", "", &callback);
-    assert_eq!(finish.send().await.unwrap().status(), 502);
+    assert_eq!(team.api("").send_once("POST /v1/sso/finish", callback.clone()).await.status, 502);
 
     team.provider.set_health(Health::Up);
-    eventually("discovery succeeds", async || code(&start().await) == "ok").await;
+    eventually("discovery succeeds", async || outcome(&start().await) == "ok").await;
     assert_eq!(username(&team.call("POST /v1/sso/finish", "", callback).await), "bob");
 }
 
@@ -456,7 +440,7 @@ async fn without_force_login_a_confirmation_needs_no_auth_time() {
     let ann = token(&team.sign_in("ann").await);
     let claims = json!({"sub": "subject-of-ann", "auth_time": null});
     assert_eq!(team.confirm(&ann, claims).await, json!({}));
-    assert_eq!(code(&team.call("DELETE /v1/me", &ann, json!({})).await), "ok");
+    team.expect("DELETE /v1/me", &ann, json!({}), "ok").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -481,9 +465,9 @@ async fn doctor_reports_the_provider_and_the_required_group_is_checked_every_tim
     };
     let many = (0..2_000).map(|number| format!("{number:064}")).chain(["staff".to_owned()]);
     assert_eq!(username(&sign_in(many.collect()).await), "ann");
-    assert_eq!(code(&sign_in(Vec::new()).await), "sso_failed");
+    assert_eq!(outcome(&sign_in(Vec::new()).await), "sso_failed");
     eventually("a missing claim is logged", async || {
-        assert_eq!(code(&team.sign_in("ben").await), "sso_failed");
+        assert_eq!(outcome(&team.sign_in("ben").await), "sso_failed");
         team.cluster.log(1).contains("no groups claim")
     })
     .await;

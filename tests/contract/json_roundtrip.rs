@@ -11,10 +11,11 @@ use chatctl::{
     RecoveryCodes, ResetLink, SigningSecret, SlashCommand, StateHash, Target, TeamEmoji,
     TeamSettings, Thread, TotpEnrollment, Usage, User,
 };
-use reqwest::{Method, RequestBuilder};
+use reqwest::RequestBuilder;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tests::{
+    api::Api,
     cluster::{Cluster, PASSWORD, eventually},
     push_service::{self, PushService},
 };
@@ -32,7 +33,7 @@ async fn core_responses_round_trip() {
     let first = owner.send(&outgoing(&general, "one")).await.unwrap();
     owner.send(&outgoing(&general, "two")).await.unwrap();
     owner.delete(first.id).await.unwrap();
-    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    let reader = Reader(cluster.api_as(&owner, 1));
     reader.reads::<Me>("/v1/me").await;
     reader.reads::<Page<Login>>("/v1/me/sessions").await;
     reader.reads::<Page<User>>("/v1/users").await;
@@ -53,21 +54,21 @@ async fn team_responses_round_trip() {
     owner.create_channel("general", false, None).await.unwrap();
     // The client library waits for the feature level; the plain requests below would not.
     owner.make_invite(None, None, &[]).await.unwrap();
-    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    let reader = Reader(cluster.api_as(&owner, 1));
 
     let bob = json!({"name": "bob", "password": PASSWORD});
     for path in ["/v1/register", "/v1/login"] {
-        let json = answer(reader.post(path).json(&bob)).await;
+        let request =
+            cluster.api(1).request_with(&format!("POST {path}"), &bob, Some(Uuid::now_v7()));
+        let json = answer(request).await;
         // The library does not serialize this type, because it holds a token.
         let LoginResponse { user, token, expires, unread } = read(path, &json);
         let response = json!({"user": user, "token": token, "expires": expires, "unread": unread});
         same(path, &json, &response);
     }
     let invite = json!({"uses": 2, "channels": ["general"]});
-    let invite = reader.post("/v1/admin/invites").bearer_auth(&reader.token).json(&invite);
-    read_whole::<Invitation>("a new invite", invite).await;
-    let reset = reader.post("/v1/admin/users/bob/reset").bearer_auth(&reader.token);
-    read_whole::<ResetLink>("a password reset link", reset).await;
+    reader.writes::<Invitation>("POST /v1/admin/invites", &invite).await;
+    reader.writes::<ResetLink>("POST /v1/admin/users/bob/reset", &Value::Null).await;
     reader.lists::<Invitation>("/v1/admin/invites").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
     reader.lists::<Usage>("/v1/admin/usage").await;
@@ -82,12 +83,12 @@ async fn file_thread_and_search_responses_round_trip() {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
     owner.add_emoji("ship", frames::upload_image(&cluster, &owner).await).await.unwrap();
-    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    let reader = Reader(cluster.api_as(&owner, 1));
     reader.lists::<TeamEmoji>("/v1/emoji").await;
 
     // In base64: a.gif, image/gif, 2 by 3 pixels.
     let about = "filename YS5naWY=,filetype aW1hZ2UvZ2lm,width Mg==,height Mw==";
-    let upload = reader.post("/v1/files").bearer_auth(&reader.token);
+    let upload = reader.0.request_with("POST /v1/files", &Value::Null, Some(Uuid::now_v7()));
     let upload = upload.header("Upload-Metadata", about).body("GIF89a");
     let file: Attachment = read_whole("a new file", upload).await;
     assert_eq!((file.width, file.height), (Some(2), Some(3)));
@@ -130,24 +131,24 @@ async fn bot_responses_round_trip() {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
     owner.create_bot("ci", Some("Builds")).await.unwrap();
-    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    let reader = Reader(cluster.api_as(&owner, 1));
 
     let token = json!({"label": "builds", "bot": "ci", "expires_in": 3600});
-    reader.writes::<ApiToken>(Method::POST, "/v1/tokens", &token).await;
+    reader.writes::<ApiToken>("POST /v1/tokens", &token).await;
     let hook = json!({"channel": "general", "label": "alerts", "bot": "ci"});
-    let hook: Hook = reader.writes(Method::POST, "/v1/hooks", &hook).await;
+    let hook: Hook = reader.writes("POST /v1/hooks", &hook).await;
     let hook_url = hook.url.unwrap();
     owner.post_to_hook(hook_url.expose().rsplit('/').next().unwrap(), alert).await.unwrap();
     let history: History = reader.reads("/v1/channels/general/messages").await;
     assert!(history.items[0].bot && history.items[0].cards[0].fields[0].short, "{history:?}");
 
     let webhook = json!({"url": url, "on": "all"});
-    reader.writes::<SigningSecret>(Method::PUT, "/v1/bots/ci/webhook", &webhook).await;
+    reader.writes::<SigningSecret>("PUT /v1/bots/ci/webhook", &webhook).await;
     owner.send(&outgoing(&"#general".parse().unwrap(), "go")).await.unwrap();
     let command = json!({"bot": "ci", "url": url, "description": "Checks"});
-    reader.writes::<SigningSecret>(Method::PUT, "/v1/commands/check", &command).await;
+    reader.writes::<SigningSecret>("PUT /v1/commands/check", &command).await;
     let run = json!({"to": "#general", "text": "disk"});
-    reader.writes::<CommandReply>(Method::POST, "/v1/commands/check", &run).await;
+    reader.writes::<CommandReply>("POST /v1/commands/check", &run).await;
     reader.lists::<SlashCommand>("/v1/commands").await;
     reader.lists::<ApiToken>("/v1/tokens").await;
     reader.lists::<Hook>("/v1/hooks").await;
@@ -166,21 +167,21 @@ async fn sign_in_and_push_responses_round_trip() {
     let owner = cluster.owner().await;
     let settings = json!({"push": true, "sso_signup": true, "sso_group": "staff"});
     owner.change_team_settings(settings).await.unwrap();
-    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    let reader = Reader(cluster.api_as(&owner, 1));
     reader.reads::<TeamSettings>("/v1/admin/settings").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
 
     let subscription = PushService::start().await.subscription("phone");
-    reader.writes::<PushDevice>(Method::POST, "/v1/me/push", &subscription).await;
+    reader.writes::<PushDevice>("POST /v1/me/push", &subscription).await;
     assert_eq!(
         reader.reads::<Value>("/v1/me/push").await["items"],
         json!(owner.push_devices().await.unwrap())
     );
 
     let password = json!({"password": PASSWORD});
-    let enrollment: TotpEnrollment = reader.writes(Method::POST, "/v1/me/totp", &password).await;
+    let enrollment: TotpEnrollment = reader.writes("POST /v1/me/totp", &password).await;
     let code = json!({"code": totp_code(enrollment.secret.expose())});
-    reader.writes::<RecoveryCodes>(Method::PUT, "/v1/me/totp", &code).await;
+    reader.writes::<RecoveryCodes>("PUT /v1/me/totp", &code).await;
     assert!(reader.reads::<AccountSecurity>("/v1/me/security").await.totp);
 }
 
@@ -189,15 +190,12 @@ fn outgoing(to: &Target, text: &str) -> Outgoing {
     Outgoing { to, text, reply_to: None, after_request: None, request_id: None }
 }
 
-struct Reader<'a> {
-    cluster: &'a Cluster,
-    token: String,
-}
+/// Sends each request once, and round-trips the response.
+struct Reader(Api);
 
-impl Reader<'_> {
+impl Reader {
     async fn reads<T: DeserializeOwned + Serialize>(&self, path: &str) -> T {
-        let url = format!("{}{path}", self.cluster.url(1));
-        read_whole(path, self.cluster.http().get(url).bearer_auth(&self.token)).await
+        read_whole(path, self.0.request(&format!("GET {path}"))).await
     }
 
     /// Round-trips a list, which must not be empty or its item type would go untested.
@@ -207,21 +205,8 @@ impl Reader<'_> {
     }
 
     /// Round-trips the response to a write.
-    async fn writes<T: DeserializeOwned + Serialize>(
-        &self,
-        method: Method,
-        path: &str,
-        body: &Value,
-    ) -> T {
-        let request = self.cluster.http().request(method, format!("{}{path}", self.cluster.url(1)));
-        let request = request.header("Idempotency-Key", Uuid::now_v7().to_string());
-        read_whole(path, request.bearer_auth(&self.token).json(body)).await
-    }
-
-    /// A write under a fresh key, without a token.
-    fn post(&self, path: &str) -> RequestBuilder {
-        let url = format!("{}{path}", self.cluster.url(1));
-        self.cluster.http().post(url).header("Idempotency-Key", Uuid::now_v7().to_string())
+    async fn writes<T: DeserializeOwned + Serialize>(&self, line: &str, body: &Value) -> T {
+        read_whole(line, self.0.request_with(line, body, Some(Uuid::now_v7()))).await
     }
 }
 

@@ -51,9 +51,8 @@ pub(crate) async fn facts() -> Facts {
     recorder.run_rejected();
     // Some metrics exist only on the leader.
     for id in cluster.ids() {
-        let url = format!("{}/metrics", cluster.url(id));
-        let answer = cluster.http().get(url).bearer_auth(recorder.token("alice")).send();
-        metrics(&answer.await.unwrap().text().await.unwrap(), &mut recorder.facts);
+        let api = cluster.api(id).with_token(&recorder.token("alice"));
+        metrics(&api.send_once("GET /metrics", Value::Null).await.text(), &mut recorder.facts);
     }
     recorder.run_cluster_changes();
     // Node 1 is now the leader. With no node to transfer leadership to, it stays in the term in which it voted for

@@ -74,10 +74,10 @@ async fn status_where(
     owner: &Client,
     condition: impl Fn(&Value) -> bool,
 ) -> Value {
-    let (http, url) = (cluster.http(), format!("{}/v1/cluster", cluster.url(1)));
+    let api = cluster.api_as(owner, 1);
     let mut status = Value::Null;
     eventually("the ACME status changes", async || {
-        let Ok(response) = http.get(&url).bearer_auth(owner.token().unwrap()).send().await else {
+        let Ok(response) = api.request("GET /v1/cluster").send().await else {
             return false;
         };
         let current = response.json::<Value>().await.unwrap()["acme"].take();

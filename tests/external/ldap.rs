@@ -4,10 +4,11 @@ use std::{fs, path::Path, process::Command, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use memchr::memmem;
-use reqwest::{Method, RequestBuilder};
+use reqwest::RequestBuilder;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::{Value, json};
 use tests::{
+    api::{Api, ApiResponse, outcome, text},
     cluster::{Cluster, PASSWORD, eventually, free_ports},
     directory::{
         Directory, MANUAL, PERSON_PASSWORD, SERVICE_PASSWORD, openldap_person, samba_person,
@@ -29,7 +30,7 @@ const REQUESTS_MAX: usize = 16;
 struct Team {
     cluster: Cluster,
     directory: Directory,
-    http: reqwest::Client,
+    api: Api,
     owner: String,
 }
 
@@ -39,20 +40,11 @@ impl Team {
         directory.configure(&cluster, urls, &format!("{lines}{CONFIG}"));
         cluster.spawn_all().await;
         let owner = cluster.owner().await.token().unwrap();
-        Self { http: cluster.http(), cluster, directory, owner }
-    }
-
-    /// Builds a request from a line such as `GET /v1/me`. An empty token or a null body is left out.
-    fn request(&self, node: u64, line: &str, token: &str, body: &Value) -> RequestBuilder {
-        let (method, path) = line.split_once(' ').unwrap();
-        let url = format!("{}{path}", self.cluster.url(node));
-        let request = self.http.request(method.parse::<Method>().unwrap(), url);
-        let request = if token.is_empty() { request } else { request.bearer_auth(token) };
-        if body.is_null() { request } else { request.json(body) }
+        Self { api: cluster.api(1), cluster, directory, owner }
     }
 
     async fn call(&self, line: &str, token: &str, body: Value) -> Value {
-        send(self.request(1, line, token, &body)).await
+        send(self.api.with_token(token).request_with(line, &body, None)).await
     }
 
     async fn try_password(&self, name: &str, password: &str) -> Value {
@@ -108,22 +100,12 @@ impl Team {
 
 async fn send(request: RequestBuilder) -> Value {
     // A sign-in may wait for a directory that hangs.
-    let response = request.timeout(Duration::from_secs(30)).send().await.unwrap();
-    response.json().await.unwrap_or_default()
-}
-
-#[track_caller]
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("{value} is no string"))
+    ApiResponse::of(request.timeout(Duration::from_secs(30))).await.json()
 }
 
 #[track_caller]
 fn username(session: &Value) -> &str {
     session["user"]["name"].as_str().unwrap_or_else(|| panic!("{session} is no session"))
-}
-
-fn code(response: &Value) -> &str {
-    response["error"]["code"].as_str().unwrap_or("ok")
 }
 
 fn change(dn: &str, lines: &str) -> String {
@@ -158,7 +140,7 @@ async fn openldap_signs_people_in_by_their_id() {
     ] {
         assert_eq!(doctor.matches(&line).count(), count, "{doctor}");
     }
-    assert_eq!(code(&team.sign_in("ann").await), "sso_account_unknown");
+    assert_eq!(outcome(&team.sign_in("ann").await), "sso_account_unknown");
     team.assert_prints(&team.owner, "admin ldap ann", "but has no account");
     links_and_invites(&team).await;
     team.set_policies();
@@ -169,8 +151,8 @@ async fn openldap_signs_people_in_by_their_id() {
     let (key, body) = (Uuid::now_v7(), json!({"name": " ANN ", "password": PERSON_PASSWORD}));
     let mut sessions = Vec::new();
     for node in [2, 3] {
-        let request = team.request(node, "POST /v1/ldap/login", "", &body);
-        let session = send(request.header("idempotency-key", key.to_string())).await;
+        let session =
+            send(team.api.on(node).request_with("POST /v1/ldap/login", &body, Some(key))).await;
         let list = team.call("GET /v1/me/sessions", text(&session["token"]), Value::Null).await;
         sessions.push(list["items"].as_array().unwrap().len());
     }
@@ -184,14 +166,14 @@ async fn openldap_signs_people_in_by_their_id() {
     assert_eq!(username(&team.sign_in("robert").await), "bob");
     assert_eq!(username(&team.sign_in("bob").await), "bob-2");
     team.assert_prints(&team.owner, "admin suspend bob-2", "bob-2");
-    assert_eq!(code(&team.sign_in("bob").await), "account_suspended");
+    assert_eq!(outcome(&team.sign_in("bob").await), "account_suspended");
     team.assert_prints(&team.owner, "admin ldap bob", "@bob-2 is suspended");
     second_factor_in_a_terminal(&team);
 
     for _ in 0..5 {
-        assert_eq!(code(&team.try_password("Robert", "wrong").await), "bad_credentials");
+        assert_eq!(outcome(&team.try_password("Robert", "wrong").await), "bad_credentials");
     }
-    assert_eq!(code(&team.sign_in("robert").await), "bad_credentials");
+    assert_eq!(outcome(&team.sign_in("robert").await), "bad_credentials");
     team.assert_prints(&team.owner, "admin ldap robert", "5 wrong passwords");
     team.cluster.kill_all(&[1, 2, 3]);
     assert!(team.cluster.log(1).contains("TRACE") || team.cluster.log(1).contains("DEBUG"));
@@ -210,22 +192,22 @@ async fn links_and_invites(team: &Team) {
         (Some(PASSWORD), "ok"),
     ] {
         let link = json!({"purpose": "link", "name": "ann", "password": PERSON_PASSWORD, "account_password": own});
-        assert_eq!(code(&team.call("POST /v1/ldap/login", anna, link).await), expected);
+        assert_eq!(outcome(&team.call("POST /v1/ldap/login", anna, link).await), expected);
     }
     assert_eq!(username(&team.sign_in("ann").await), "anna");
     let invited = format!("login --ldap bob --invite {}", text(&invite().await["link"]));
     team.assert_prints("", &invited, "logged in as bob (member)");
     let as_bob = json!({"purpose": "confirm", "name": "bob", "password": PERSON_PASSWORD});
-    assert_eq!(code(&team.call("POST /v1/ldap/login", anna, as_bob).await), "identity_mismatch");
+    assert_eq!(outcome(&team.call("POST /v1/ldap/login", anna, as_bob).await), "identity_mismatch");
     assert_eq!(
-        code(&team.call("GET /v1/admin/ldap?name=bob", anna, Value::Null).await),
+        outcome(&team.call("GET /v1/admin/ldap?name=bob", anna, Value::Null).await),
         "not_allowed"
     );
 }
 
 async fn refusals_look_alike(team: &Team) {
     let wrong = team.try_password("ann", "wrong").await;
-    assert_eq!(code(&wrong), "bad_credentials");
+    assert_eq!(outcome(&wrong), "bad_credentials");
     assert_eq!(team.try_password("ann", "").await, wrong);
     for name in ["eve", "nobody", "", "*", "an*", "\\61nn", "ann)(uid=*", "x)(|(uid=ann", "ann\0"] {
         assert_eq!(team.sign_in(name).await, wrong, "{name}");
@@ -290,7 +272,7 @@ async fn openldap_signs_out_only_a_person_whom_it_excludes() {
         |it: &str| change("cn=holdfast", &format!("replace: userPassword\nuserPassword: {it}"));
     team.directory.modify(&set_password("changed"));
     team.wait_for_recheck("the bind fails", has_error("ldap.bind_dn failed")).await;
-    assert_eq!(code(&team.sign_in("ann").await), "sso_unavailable");
+    assert_eq!(outcome(&team.sign_in("ann").await), "sso_unavailable");
     team.wait_for_recheck("the binds pause", has_error("paused")).await;
     members(&team, ["ann", "bob"]);
     team.directory.modify(&set_password(SERVICE_PASSWORD));
@@ -307,7 +289,7 @@ async fn openldap_signs_out_only_a_person_whom_it_excludes() {
     ));
     team.wait_for_recheck("Bob is refused", |it| it["refused"] == 1).await;
     assert!(team.accepts(&ann).await && !team.accepts(&bob).await);
-    assert_eq!(code(&team.sign_in("bob").await), "bad_credentials");
+    assert_eq!(outcome(&team.sign_in("bob").await), "bad_credentials");
     team.directory.modify(&change("uid=bob", "delete: pwdAccountLockedTime"));
     assert!(team.accepts(&team.sign_in("bob").await).await);
 }
@@ -316,7 +298,7 @@ async fn hanging_delays_no_chat_request(team: &Team, token: &str) {
     team.directory.signal("STOP");
     let sign_ins = (0..=WAITING_PER_ADDRESS_MAX).map(|_| team.sign_in("ann"));
     let mut sign_ins: FuturesUnordered<_> = sign_ins.collect();
-    assert_eq!(code(&sign_ins.next().await.unwrap()), "too_fast");
+    assert_eq!(outcome(&sign_ins.next().await.unwrap()), "too_fast");
     // An admin's lookups share the node's limit.
     let lookup = |_| team.call("GET /v1/admin/ldap?name=ann", &team.owner, Value::Null);
     let mut lookups: FuturesUnordered<_> =
@@ -326,10 +308,10 @@ async fn hanging_delays_no_chat_request(team: &Team, token: &str) {
     tokio::select! {
         biased;
         early = sign_ins.next() => panic!("the directory was released first: {early:?}"),
-        created = team.call("POST /v1/channels", token, json!({"name": "news"})) => assert_eq!(code(&created), "ok"),
+        created = team.call("POST /v1/channels", token, json!({"name": "news"})) => assert_eq!(outcome(&created), "ok"),
     }
     while let Some(response) = sign_ins.next().await {
-        assert_eq!(code(&response), "sso_unavailable");
+        assert_eq!(outcome(&response), "sso_unavailable");
     }
     team.directory.signal("CONT");
 }
@@ -364,7 +346,7 @@ async fn openldap_takes_names_and_files_as_people_bring_them() {
     }
     for name in ["both@example.org", "outsider@example.org", "TEAM\\eve", "TEAM\\", "*@example.org"]
     {
-        assert_eq!(code(&team.sign_in(name).await), "bad_credentials", "{name}");
+        assert_eq!(outcome(&team.sign_in(name).await), "bad_credentials", "{name}");
     }
 
     let read = |file| fs::read_to_string(team.cluster.node_dir(1).join(file)).unwrap();
@@ -413,7 +395,7 @@ async fn samba_ends_an_expired_account_and_keeps_the_search_account_unlocked() {
     );
     team.restart_with("ldap.secret", "mistyped").await;
     for _ in 0..8 {
-        assert_eq!(code(&team.sign_in("ann").await), "sso_unavailable");
+        assert_eq!(outcome(&team.sign_in("ann").await), "sso_unavailable");
     }
     team.assert_prints(&team.owner, "doctor", "so it is paused for");
     team.restart_with("ldap.secret", SERVICE_PASSWORD).await;
@@ -446,7 +428,7 @@ async fn samba_admits_nested_groups_and_excludes_disabled_people() {
     for (name, password) in
         [("ann", ""), ("ann", "wrong"), ("eve", PERSON_PASSWORD), ("an*", PERSON_PASSWORD)]
     {
-        assert_eq!(code(&team.try_password(name, password).await), "bad_credentials", "{name}");
+        assert_eq!(outcome(&team.try_password(name, password).await), "bad_credentials", "{name}");
     }
 
     team.directory.modify(&format!(
@@ -462,5 +444,5 @@ async fn samba_admits_nested_groups_and_excludes_disabled_people() {
         .modify(&change("cn=bob,cn=Users", "replace: userAccountControl\nuserAccountControl: 514"));
     team.wait_for_recheck("Bob is refused", |it| it["refused"] == 1 && it["checked"] == 2).await;
     assert!(team.accepts(&ann).await && !team.accepts(&bob).await);
-    assert_eq!(code(&team.sign_in("bob").await), "bad_credentials");
+    assert_eq!(outcome(&team.sign_in("bob").await), "bad_credentials");
 }

@@ -56,20 +56,12 @@ impl Team {
 
     /// Sends a request as this user, to another node each day.
     async fn call(&self, user: &str, line: &str, body: Value) -> Value {
-        let (method, path) = line.split_once(' ').unwrap();
+        let token = self.tokens.get(user).map_or("", String::as_str);
+        let api = self.cluster.api(self.day % 3 + 1).with_token(token);
         let mut response = Value::Null;
         eventually(line, async || {
-            let request = self.cluster.http().request(
-                method.parse().unwrap(),
-                format!("{}{path}", self.cluster.url(self.day % 3 + 1)),
-            );
-            let request = self
-                .tokens
-                .get(user)
-                .into_iter()
-                .fold(request, reqwest::RequestBuilder::bearer_auth);
-            let request = if body.is_null() { request } else { request.json(&body) };
-            response = request.send().await.unwrap().json().await.unwrap_or_default();
+            // A key from this host's clock would be days behind the nodes' clocks.
+            response = api.send_once(line, body.clone()).await.json();
             // Nodes need a moment after their start to learn each other's seal keys.
             response["error"]["code"] != "no_seal_key"
         })

@@ -4,10 +4,11 @@ mod receiver;
 
 use std::{collections::BTreeMap, fs, sync::Arc};
 
-use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
+    api::Api,
+    backups::signed_in,
+    cluster::{Cluster, eventually},
     prerequisites::{python_module, require},
 };
 use tokio::net::TcpSocket;
@@ -20,67 +21,14 @@ const ALLOW_LOOPBACK: &str = "[outbound]\nallow = ['127.0.0.1']";
 /// More than the outbound client's default concurrency limit.
 const STALLED: usize = 40;
 
-/// One user's requests to one node.
-#[derive(Clone)]
-struct Api {
-    http: reqwest::Client,
-    url: String,
-    token: String,
+async fn webhook(api: &Api, bot: &str) -> Value {
+    let bots = api.get("/v1/bots").await;
+    bots["items"].as_array().unwrap().iter().find(|it| it["name"] == bot).unwrap()["webhook"]
+        .clone()
 }
 
-impl Api {
-    fn request(&self, request: &str, key: Uuid, body: &Value) -> reqwest::RequestBuilder {
-        let (method, path) = request.split_once(' ').unwrap();
-        let method: Method = method.parse().unwrap();
-        let request = self.http.request(method.clone(), format!("{}{path}", self.url));
-        let request = request.bearer_auth(&self.token);
-        let request = if body.is_null() { request } else { request.json(body) };
-        if method == Method::GET {
-            request
-        } else {
-            request.header("Idempotency-Key", key.to_string())
-        }
-    }
-
-    /// Sends a request, again if the cluster is unavailable, and returns the response's status and body.
-    async fn call_with(&self, request: &str, key: Uuid, body: &Value) -> (u16, Value) {
-        let mut result = (0, Value::Null);
-        eventually(request, async || {
-            let response = self.request(request, key, body).send().await.unwrap();
-            result = (response.status().as_u16(), response.json().await.unwrap_or_default());
-            result.0 < 500
-        })
-        .await;
-        result
-    }
-
-    async fn ok(&self, request: &str, body: Value) -> Value {
-        let (status, body) = self.call_with(request, Uuid::now_v7(), &body).await;
-        assert!(status < 300, "{request}: {status} {body}");
-        body
-    }
-
-    /// Sends a request that must fail with `code`, and returns the error's message.
-    async fn fails(&self, request: &str, body: Value, code: &str) -> String {
-        let (_, body) = self.call_with(request, Uuid::now_v7(), &body).await;
-        assert_eq!(body["error"]["code"], code, "{request}: {body}");
-        assert!(!body.to_string().contains(SECRET_PATH), "{body}");
-        body["error"]["message"].as_str().unwrap().to_owned()
-    }
-
-    async fn send(&self, text: &str) -> Value {
-        self.ok("POST /v1/messages", json!({"to": "#ops", "text": text})).await
-    }
-
-    async fn webhook(&self, bot: &str) -> Value {
-        let bots = self.ok("GET /v1/bots", Value::Null).await;
-        bots["items"].as_array().unwrap().iter().find(|it| it["name"] == bot).unwrap()["webhook"]
-            .clone()
-    }
-
-    async fn pause(&self, bot: &str, paused: bool) {
-        self.ok(&format!("PATCH /v1/bots/{bot}/webhook"), json!({"paused": paused})).await;
-    }
+async fn pause(api: &Api, bot: &str, paused: bool) {
+    api.ok(&format!("PATCH /v1/bots/{bot}/webhook"), json!({"paused": paused})).await;
 }
 
 struct Team {
@@ -97,8 +45,7 @@ impl Team {
         let cluster = Cluster::start_with(PROGRAMS, 3, ALLOW_LOOPBACK).await;
         let owner = cluster.owner().await;
         let leader = cluster.leader(&owner).await;
-        let url = cluster.url(leader % 3 + 1).to_owned();
-        let api = Api { http: cluster.http(), url, token: owner.token().unwrap() };
+        let api = cluster.api_as(&owner, leader % 3 + 1).with_secret(SECRET_PATH);
         api.ok("POST /v1/channels", json!({"name": "ops"})).await;
         Self { cluster, api, leader, receiver: Receiver::start().await, secrets: BTreeMap::new() }
     }
@@ -113,18 +60,22 @@ impl Team {
 
     /// Sets a URL. A retry must return the same secrets, and the same key with another URL must fail.
     async fn set(&mut self, name: &str, request: &str, mut body: Value) -> Value {
+        let send = async |key, body: &Value| {
+            let response = self.api.send_with_key(request, body, key).await;
+            (response.status.as_u16(), response.json())
+        };
         let (mut key, mut first) = (Uuid::now_v7(), (0, Value::Null));
         eventually("the nodes agree on the seal key", async || {
             key = Uuid::now_v7();
-            first = self.api.call_with(request, key, &body).await;
+            first = send(key, &body).await;
             first.1["error"]["code"] != "no_seal_key"
         })
         .await;
         assert_eq!(first.0, 200, "{}", first.1);
         if !name.starts_with("stalled") {
-            assert_eq!(self.api.call_with(request, key, &body).await, first);
+            assert_eq!(send(key, &body).await, first);
             body["url"] = self.receiver.url("other").into();
-            assert_eq!(self.api.call_with(request, key, &body).await.0, 409);
+            assert_eq!(send(key, &body).await.0, 409);
         }
         self.secrets.insert(name.to_owned(), first.1["secret"].as_str().unwrap().to_owned());
         first.1
@@ -139,17 +90,17 @@ impl Team {
     }
 
     async fn deliver_through_a_failover(&mut self) {
-        let first = self.api.send("one").await;
-        self.api.send("!go two").await;
+        let first = self.api.post_message("#ops", "one").await;
+        self.api.post_message("#ops", "!go two").await;
         eventually("the receivers stall", async || self.receiver.stalled() > STALLED).await;
-        let deleted = self.api.send("deleted").await;
+        let deleted = self.api.post_message("#ops", "deleted").await;
         self.receives("steady", &["one", "!go two", "deleted"]).await;
         let path = format!("DELETE /v1/messages/{}", deleted["id"].as_str().unwrap());
         self.api.ok(&path, Value::Null).await;
-        self.api.send("!gone three").await;
+        self.api.post_message("#ops", "!gone three").await;
         self.cluster.kill(self.leader);
         self.receiver.repair_flaky();
-        self.api.send("!go @mentioned").await;
+        self.api.post_message("#ops", "!go @mentioned").await;
 
         self.receives("flaky", &["one", "!go two", "!gone three", "!go @mentioned"]).await;
         self.receives("steady", &["one", "!go two", "deleted", "!gone three", "!go @mentioned"])
@@ -172,7 +123,7 @@ impl Team {
         let (api, input) = (&self.api, |to: &str, text: &str| json!({"to": to, "text": text}));
         let last_form = || self.receiver.requests("deploy").pop().unwrap().body;
         let listed = json!([{"name": "deploy", "bot": "deployer", "description": ""}]);
-        assert_eq!(api.ok("GET /v1/commands", Value::Null).await["items"], listed);
+        assert_eq!(api.get("/v1/commands").await["items"], listed);
 
         let reply = api.ok(RUN, input("#ops", "a&b ü")).await;
         assert_eq!((&reply["posted"], &reply["text"]), (&json!(false), &json!("Only for you")));
@@ -182,7 +133,7 @@ impl Team {
         assert!(form.ends_with("&user_name=owner&command=%2Fdeploy&text=a%26b+%C3%BC"), "{form}");
         assert_eq!(api.ok(RUN, input("#ops", "quiet")).await, json!({"posted": false}));
         assert_eq!(api.ok(RUN, input("#ops", "all")).await, json!({"posted": true}));
-        let newest = api.ok("GET /v1/channels/ops/messages?limit=1", Value::Null).await;
+        let newest = api.get("/v1/channels/ops/messages?limit=1").await;
         let newest = &newest["items"][0];
         assert_eq!([&newest["author"], &newest["text"]], ["deployer", "**Deployed**"]);
 
@@ -196,7 +147,7 @@ impl Team {
         assert!(api.fails(RUN, input("#ops", "stall"), "command_failed").await.contains("in time"));
 
         let created = api.ok("POST /v1/tokens", json!({"label": "test", "scope": "read"})).await;
-        let reader = Api { token: created["token"].as_str().unwrap().to_owned(), ..api.clone() };
+        let reader = api.with_session(&created);
         reader.fails(RUN, input("#ops", ""), "token_scope").await;
         let body = json!({"url": self.receiver.url("other"), "on": "all"});
         reader.fails("PUT /v1/bots/steady/webhook", body, "session_required").await;
@@ -210,10 +161,10 @@ impl Team {
 
     async fn assert_results_on_every_node(&self) {
         for id in self.cluster.ids().into_iter().filter(|id| *id != self.leader) {
-            let api = Api { url: self.cluster.url(id).to_owned(), ..self.api.clone() };
+            let api = self.api.on(id);
             eventually("the last results are visible", async || {
-                api.webhook("flaky").await["last_result"]["status"] == 200
-                    && api.webhook("dead").await["last_result"]["error"] == "connection"
+                webhook(&api, "flaky").await["last_result"]["status"] == 200
+                    && webhook(&api, "dead").await["last_result"]["error"] == "connection"
             })
             .await;
         }
@@ -221,16 +172,14 @@ impl Team {
 
     /// A message that waits for a paused webhook survives a restore, which pauses all webhooks.
     async fn restore(&mut self) {
-        self.api.pause("word", true).await;
-        self.api.send("!go after the restore").await;
+        pause(&self.api, "word", true).await;
+        self.api.post_message("#ops", "!go after the restore").await;
         // The slash command's reply came from a bot, and so is not among them.
         let texts =
             ["one", "!go two", "deleted", "!gone three", "!go @mentioned", "!go after the restore"];
         self.receives("steady", &texts).await;
         let backup = self.cluster.dir().join("backup");
-        let download = self.api.request("GET /v1/admin/backup", Uuid::now_v7(), &Value::Null);
-        let download = download.send().await.unwrap().error_for_status().unwrap();
-        fs::write(&backup, download.bytes().await.unwrap()).unwrap();
+        fs::write(&backup, self.api.download("/v1/admin/backup").await).unwrap();
         let running: Vec<_> =
             self.cluster.ids().into_iter().filter(|id| *id != self.leader).collect();
         self.cluster.kill_all(&running);
@@ -239,14 +188,11 @@ impl Team {
         let mut restored = Cluster::restore_sealed(PROGRAMS, 1, &backup, &seal_key);
         restored.configure(ALLOW_LOOPBACK);
         restored.spawn_all().await;
-        let owner = restored.client(&[1]);
-        owner.login("owner", PASSWORD).await.unwrap();
-        let url = restored.url(1).to_owned();
-        let api = Api { http: restored.http(), url, token: owner.token().unwrap() };
-        assert_eq!(api.webhook("steady").await["paused"], true);
-        api.send("!go on").await;
+        let api = restored.api_as(&signed_in(&restored, "owner").await, 1);
+        assert_eq!(webhook(&api, "steady").await["paused"], true);
+        api.post_message("#ops", "!go on").await;
         assert_eq!(self.receiver.texts("word").len(), 2);
-        api.pause("word", false).await;
+        pause(&api, "word", false).await;
         self.receives("word", &["!go two", "!go @mentioned", "!go after the restore", "!go on"])
             .await;
         assert_eq!(self.receiver.texts("steady"), texts);

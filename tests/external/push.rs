@@ -8,9 +8,10 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
+    api::{Api, text},
+    backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
     prerequisites::{python_module, require},
     push_service::{
@@ -21,68 +22,9 @@ use uuid::Uuid;
 
 use crate::PROGRAMS;
 
-/// One user's requests to one node.
-#[derive(Clone)]
-struct Api {
-    http: reqwest::Client,
-    url: String,
-    token: String,
-}
-
-impl Api {
-    async fn login(cluster: &Cluster, name: &str) -> Self {
-        let client = cluster.client(&[1]);
-        client.login(name, PASSWORD).await.unwrap();
-        Self {
-            http: cluster.http(),
-            url: cluster.url(1).to_owned(),
-            token: client.token().unwrap(),
-        }
-    }
-
-    /// Sends a request, again if the cluster is unavailable.
-    async fn call(&self, line: &str, body: Value) -> reqwest::Response {
-        let (method, path) = line.split_once(' ').unwrap();
-        let method: Method = method.parse().unwrap();
-        let mut request = self.http.request(method.clone(), format!("{}{path}", self.url));
-        if method != Method::GET {
-            request = request.header("Idempotency-Key", Uuid::now_v7().to_string());
-        }
-        let request = if body.is_null() { request } else { request.json(&body) };
-        let (request, mut response) = (request.bearer_auth(&self.token), None);
-        eventually(line, async || {
-            response.insert(request.try_clone().unwrap().send().await.unwrap()).status().as_u16()
-                < 503
-        })
-        .await;
-        response.unwrap()
-    }
-
-    async fn ok(&self, line: &str, body: Value) -> Value {
-        let response = self.call(line, body).await;
-        let (status, body) = (response.status(), response.json().await.unwrap_or_default());
-        assert!(status.is_success(), "{line}: {status} {body}");
-        body
-    }
-
-    async fn get(&self, path: &str) -> Value {
-        self.ok(&format!("GET {path}"), Value::Null).await
-    }
-
-    async fn fails(&self, line: &str, body: Value, code: &str) {
-        let body: Value = self.call(line, body).await.json().await.unwrap_or_default();
-        assert_eq!(body["error"]["code"], code, "{line}: {body}");
-        assert!(!body.to_string().contains(SECRET_PATH), "{body}");
-    }
-
-    async fn send(&self, to: &str, text: &str) -> String {
-        let sent = self.ok("POST /v1/messages", json!({"to": to, "text": text})).await;
-        sent["id"].as_str().unwrap().to_owned()
-    }
-
-    async fn metrics(&self) -> String {
-        self.call("GET /metrics", Value::Null).await.text().await.unwrap()
-    }
+/// Logs in to a cluster of one node.
+async fn log_in(cluster: &Cluster, name: &str) -> Api {
+    cluster.api_as(&signed_in(cluster, name).await, 1).with_secret(SECRET_PATH)
 }
 
 struct Team {
@@ -99,14 +41,13 @@ impl Team {
         let cluster = Cluster::start_with(PROGRAMS, 3, NODE_CONFIG).await;
         let client = cluster.owner().await;
         let leader = cluster.leader(&client).await;
-        let url = cluster.url(leader % 3 + 1).to_owned();
-        let owner = Api { http: cluster.http(), url, token: client.token().unwrap() };
+        let owner = cluster.api_as(&client, leader % 3 + 1).with_secret(SECRET_PATH);
         let service = PushService::start().await;
         assert_eq!(owner.get("/v1/push").await, json!({"enabled": false, "text": false}));
         owner.fails("POST /v1/me/push", service.subscription("owner"), "push_disabled").await;
         eventually("the nodes agree on the seal key", async || {
             let settings = json!({"push": true, "registration": "open"});
-            owner.call("PATCH /v1/admin/settings", settings).await.status().is_success()
+            owner.send("PATCH /v1/admin/settings", settings).await.status.is_success()
         })
         .await;
         let public_key = owner.get("/v1/push").await["public_key"].take();
@@ -118,7 +59,7 @@ impl Team {
     async fn add_member(&self, name: &str, response: Response) -> Api {
         let client = self.cluster.client(&self.cluster.ids());
         client.register(name, PASSWORD, None).await.unwrap();
-        let api = Api { token: client.token().unwrap(), ..self.owner.clone() };
+        let api = self.owner.with_token(&client.token().unwrap());
         api.ok("POST /v1/me/push", self.service.subscription(name)).await;
         self.service.respond(name, response);
         api
@@ -157,9 +98,9 @@ impl Team {
         let mut german = self.service.subscription("ann");
         german["language"] = "de".into();
         let (changed, unchanged) =
-            (ann.call(ADD, german.clone()).await, ann.call(ADD, german.clone()).await);
-        assert_eq!(changed.headers()["holdfast-index"], unchanged.headers()["holdfast-index"]);
-        let device: Value = unchanged.json().await.unwrap();
+            (ann.send(ADD, german.clone()).await, ann.send(ADD, german.clone()).await);
+        assert_eq!(changed.headers["holdfast-index"], unchanged.headers["holdfast-index"]);
+        let device = unchanged.json();
         assert_eq!((&device["service"], &device["current"]), (&json!("127.0.0.1"), &json!(true)));
         assert_eq!(ann.get("/v1/me/push").await["items"], json!([device]));
         // The same listener, under a name that `push.hosts` does not list.
@@ -178,8 +119,7 @@ impl Team {
         }
         ann.ok(&remove, Value::Null).await;
         ann.fails(&test, Value::Null, "no_such_device").await;
-        let token = ann.ok("POST /v1/tokens", json!({"label": "test"})).await["token"].take();
-        let script = Api { token: token.as_str().unwrap().to_owned(), ..ann.clone() };
+        let script = ann.with_session(&ann.ok("POST /v1/tokens", json!({"label": "test"})).await);
         script.fails(ADD, self.service.subscription("script"), "session_required").await;
     }
 
@@ -194,26 +134,28 @@ impl Team {
         quiet.ok("PUT /v1/me/preferences/quiet", json!({"value": "00:00-24:00"})).await;
         let mut sent = Vec::new();
         for name in ["quiet", "gone"].into_iter().chain(FAILING) {
-            sent.push(owner.send(&format!("@{name}"), "hello").await);
+            sent.push(owner.post_message(&format!("@{name}"), "hello").await);
         }
         for name in FAILING {
             self.push(name, 1).await;
         }
         members[0].ok("POST /v1/direct/owner/read", json!({"upto": 1})).await;
-        owner.ok(&format!("DELETE /v1/messages/{}", sent[3]), Value::Null).await;
+        owner.ok(&format!("DELETE /v1/messages/{}", text(&sent[3]["id"])), Value::Null).await;
         members[2].ok("POST /v1/logout", Value::Null).await;
         owner.ok("PATCH /v1/admin/users/suspended", json!({"suspended": true})).await;
         members[4].ok("DELETE /v1/me", json!({"password": PASSWORD})).await;
 
-        let leader = Api { url: self.cluster.url(self.leader).to_owned(), ..owner.clone() };
-        let is_idle = async || leader.metrics().await.contains("holdfast_push_waiting_devices 0\n");
+        let leader = owner.on(self.leader);
+        let metrics = async || leader.send("GET /metrics", Value::Null).await.text();
+        let is_idle = async || metrics().await.contains("holdfast_push_waiting_devices 0\n");
         eventually("no device waits", is_idle).await;
         assert!(self.service.pushes("quiet").is_empty());
-        assert!(!leader.metrics().await.contains(SECRET_PATH));
+        assert!(!metrics().await.contains(SECRET_PATH));
     }
 
     async fn push_through_a_failover(&mut self, ann: &Api) {
-        let direct = self.owner.send("@ann", "private").await;
+        let direct = self.owner.post_message("@ann", "private").await;
+        let direct = text(&direct["id"]);
         let without_text = self.push("ann", 1).await;
         ann.ok("POST /v1/direct/owner/read", json!({"upto": 1})).await;
         let bob = self.add_member("bob", Response::Stall).await;
@@ -222,7 +164,7 @@ impl Team {
         for member in [ann, &bob] {
             member.ok("POST /v1/channels/ops/join", Value::Null).await;
         }
-        let alert = self.owner.send("#ops", "@all the **disk**\nis full").await;
+        let alert = self.owner.post_message("#ops", "@all the **disk**\nis full").await;
         let first = self.push("ann", 2).await;
         self.push("bob", 1).await;
         self.cluster.kill(self.leader);
@@ -244,14 +186,18 @@ impl Team {
         assert_eq!(without_text, expected);
         for it in alerts {
             let fields = [&it["title"], &it["body"], &it["tag"], &it["data"]["message"]];
-            assert_eq!(fields, ["owner in #ops", "@all the disk is full", "#ops", &alert]);
+            assert_eq!(
+                fields,
+                ["owner in #ops", "@all the disk is full", "#ops", text(&alert["id"])]
+            );
         }
     }
 
     async fn restore(&mut self) {
         let backup = self.cluster.dir().join("backup");
-        let download = self.owner.call("GET /v1/admin/backup", Value::Null).await;
-        fs::write(&backup, download.error_for_status().unwrap().bytes().await.unwrap()).unwrap();
+        let download = self.owner.send("GET /v1/admin/backup", Value::Null).await;
+        assert!(download.status.is_success(), "{}", download.text());
+        fs::write(&backup, download.body).unwrap();
         let running: Vec<_> =
             self.cluster.ids().into_iter().filter(|id| *id != self.leader).collect();
         self.cluster.kill_all(&running);
@@ -260,17 +206,16 @@ impl Team {
         let mut restored = Cluster::restore_sealed(PROGRAMS, 1, &backup, &seal_key);
         restored.configure(NODE_CONFIG);
         restored.spawn_all().await;
-        let (owner, ann) =
-            (Api::login(&restored, "owner").await, Api::login(&restored, "ann").await);
+        let (owner, ann) = (log_in(&restored, "owner").await, log_in(&restored, "ann").await);
         assert_eq!(ann.get("/v1/push").await["public_key"], self.public_key);
         assert_eq!(ann.get("/v1/me/push").await["items"], json!([]));
         ann.ok("POST /v1/me/push", self.service.subscription("restored")).await;
-        owner.send("@ann", "back again").await;
+        owner.post_message("@ann", "back again").await;
         assert_eq!(self.decrypt([&self.push("restored", 1).await])[0]["body"], "back again");
 
         let mut keyless = Cluster::restore_without_sealed(PROGRAMS, 1, &backup);
         keyless.spawn_all().await;
-        let ann = Api::login(&keyless, "ann").await;
+        let ann = log_in(&keyless, "ann").await;
         eventually("the leader makes a key", async || {
             ann.get("/v1/push").await["public_key"].is_string()
         })
@@ -327,7 +272,7 @@ async fn keywords_and_reminders_are_pushed_and_here_skips_absent_people() {
     ann.ok("POST /v1/channels/ops/join", Value::Null).await;
     ann.ok("PUT /v1/me/keywords", json!({"keywords": ["сбой"]})).await;
     for text in ["Сбой!", "@here lunch"] {
-        owner.send("#ops", text).await;
+        owner.post_message("#ops", text).await;
     }
     let at = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(4);
     ann.ok("POST /v1/scheduled", json!({"text": "tea", "at": at.to_string()})).await;
@@ -357,15 +302,14 @@ async fn a_call_is_pushed_at_once_and_only_three_times() {
     };
 
     // A foreign link, a channel and a retry ring for nobody.
-    owner.send("@ann", &call("evil.test")).await;
+    owner.post_message("@ann", &call("evil.test")).await;
     team.push("ann", 1).await;
     owner.ok("POST /v1/channels", json!({"name": "ops"})).await;
     members[0].ok("POST /v1/channels/ops/join", Value::Null).await;
-    owner.send("#ops", &format!("@ann {}", call("meet.test"))).await;
+    owner.post_message("#ops", &format!("@ann {}", call("meet.test"))).await;
     team.push("ann", 2).await;
-    let request = owner.http.post(format!("{}/v1/messages", owner.url)).bearer_auth(&owner.token);
-    let request = request.header("Idempotency-Key", Uuid::now_v7().to_string());
-    let request = request.json(&json!({"to": "@ann", "text": call("meet.test")}));
+    let body = json!({"to": "@ann", "text": call("meet.test")});
+    let request = owner.request_with("POST /v1/messages", &body, Some(Uuid::now_v7()));
     for _ in 0..2 {
         request.try_clone().unwrap().send().await.unwrap().error_for_status().unwrap();
     }
@@ -378,17 +322,19 @@ async fn a_call_is_pushed_at_once_and_only_three_times() {
     assert_eq!(ring["data"], json!({"message": ordinary["data"]["message"], "call": true}));
     assert_eq!(ordinary["body"], call("meet.test"));
 
-    owner.send("@muted", "hello").await;
+    owner.post_message("@muted", "hello").await;
     let direct = members[1].get("/v1/conversations").await["items"][0]["id"].take();
     let mute = format!("PUT /v1/me/preferences/notify:{}", direct.as_str().unwrap());
     members[1].ok(&mute, json!({"value": "none"})).await;
     members[2].ok("PUT /v1/me/preferences/quiet", json!({"value": "00:00-24:00"})).await;
     let group = owner.ok("POST /v1/groups", json!({"users": ["ann", "muted", "quiet"]})).await;
     for _ in 0..20 {
-        owner.send(&format!("#{}", group["name"].as_str().unwrap()), &call("meet.test")).await;
+        owner
+            .post_message(&format!("#{}", group["name"].as_str().unwrap()), &call("meet.test"))
+            .await;
     }
     // The limit is for each recipient. This call's two pushes follow every earlier call's.
-    owner.send("@last", &call("meet.test")).await;
+    owner.post_message("@last", &call("meet.test")).await;
     team.push("last", 2).await;
     eventually("ann's calls are pushed", async || rings("ann").len() >= 3).await;
     assert_eq!(["ann", "muted", "quiet", "last"].map(|it| rings(it).len()), [3, 0, 0, 1]);

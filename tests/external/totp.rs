@@ -8,10 +8,10 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
+    api::{Api, outcome},
+    cluster::{Cluster, PASSWORD},
     prerequisites::{program, require},
 };
 use uuid::Uuid;
@@ -20,74 +20,13 @@ use crate::PROGRAMS;
 
 const STEP_S: u64 = 30;
 
-/// Requests to one node, with or without a session.
-#[derive(Clone)]
-struct Api {
-    http: reqwest::Client,
-    url: String,
-    token: Option<String>,
+/// An anonymous client that also waits for rate limits, and for new nodes to learn each other's seal keys.
+fn anonymous(cluster: &Cluster, node: u64) -> Api {
+    cluster.api(node).also_retrying(|it| it.status == 429 || outcome(&it.json()) == "no_seal_key")
 }
 
-impl Api {
-    fn of(cluster: &Cluster, node: u64) -> Self {
-        Self { http: cluster.http(), url: cluster.url(node).to_owned(), token: None }
-    }
-
-    /// The same node, in the session of a login response.
-    fn with(&self, session: &Value) -> Self {
-        let token = session["token"].as_str().unwrap_or_else(|| panic!("no session: {session}"));
-        Self { token: Some(token.to_owned()), ..self.clone() }
-    }
-
-    fn request(&self, request: &str) -> reqwest::RequestBuilder {
-        let (method, path) = request.split_once(' ').unwrap();
-        let method: Method = method.parse().unwrap();
-        let request = self.http.request(method, format!("{}{path}", self.url));
-        self.token.iter().fold(request, reqwest::RequestBuilder::bearer_auth)
-    }
-
-    /// Sends a request, again while the cluster cannot serve it, and returns the response's body.
-    async fn call_with(&self, key: Uuid, request: &str, body: &Value) -> Value {
-        let mut result = Value::Null;
-        eventually(request, async || {
-            let request = self.request(request).header("Idempotency-Key", key.to_string());
-            let request = if body.is_null() { request } else { request.json(body) };
-            let response = request.send().await.unwrap();
-            let status = response.status().as_u16();
-            result = response.json().await.unwrap_or_default();
-            // New nodes need a moment to learn each other's seal keys.
-            status < 500 && status != 429 && error(&result) != "no_seal_key"
-        })
-        .await;
-        result
-    }
-
-    async fn call(&self, request: &str, body: Value) -> Value {
-        self.call_with(Uuid::now_v7(), request, &body).await
-    }
-
-    async fn ok(&self, request: &str, body: Value) -> Value {
-        let response = self.call(request, body).await;
-        assert_eq!(error(&response), "", "{request}: {response}");
-        response
-    }
-
-    async fn get(&self, path: &str) -> Value {
-        self.call(&format!("GET {path}"), Value::Null).await
-    }
-
-    async fn log_in(&self, name: &str, code: Option<&str>) -> Value {
-        self.call("POST /v1/login", json!({"name": name, "password": PASSWORD, "code": code})).await
-    }
-
-    async fn register(&self, name: &str) -> Value {
-        self.ok("POST /v1/register", json!({"name": name, "password": PASSWORD})).await
-    }
-}
-
-/// The code of an error response, or the empty string.
-fn error(response: &Value) -> &str {
-    response["error"]["code"].as_str().unwrap_or_default()
+async fn log_in(api: &Api, name: &str, code: Option<&str>) -> Value {
+    api.call("POST /v1/login", json!({"name": name, "password": PASSWORD, "code": code})).await
 }
 
 fn output(command: &mut Command) -> String {
@@ -153,17 +92,17 @@ impl Team {
         let cluster = Cluster::start(PROGRAMS, 3).await;
         let owner = cluster.owner().await;
         let leader = cluster.leader(&owner).await;
-        let nodes = [0, 1, 2].map(|offset| Api::of(&cluster, (leader + offset) % 3 + 1));
-        let owner = Api { token: owner.token(), ..nodes[0].clone() };
+        let nodes = [0, 1, 2].map(|offset| anonymous(&cluster, (leader + offset) % 3 + 1));
+        let owner = nodes[0].with_token(&owner.token().unwrap());
         Self { cluster, nodes, leader, owner, secrets: Vec::new() }
     }
 
     /// Sends a request to both followers with one key, and expects the same successful response.
     async fn repeat(&self, session: &Api, request: &str, body: Value) -> Value {
-        let (key, url) = (Uuid::now_v7(), self.nodes[1].url.clone());
-        let first = session.call_with(key, request, &body).await;
-        assert_eq!(error(&first), "", "{request}: {first}");
-        assert_eq!(Api { url, ..session.clone() }.call_with(key, request, &body).await, first);
+        let (key, other) = (Uuid::now_v7(), session.on((self.leader + 1) % 3 + 1));
+        let first = session.send_with_key(request, &body, key).await.json();
+        assert_eq!(outcome(&first), "ok", "{request}: {first}");
+        assert_eq!(other.send_with_key(request, &body, key).await.json(), first);
         first
     }
 
@@ -182,8 +121,9 @@ impl Team {
         let proof = json!({"password": PASSWORD, "code": code});
         let mut factor = Factor::new(&self.repeat(session, "POST /v1/me/totp", proof).await);
         let first = json!({"code": factor.next_code()});
-        let stale = session.call("PUT /v1/me/totp", json!({"code": factor.stale_code()})).await;
-        assert_eq!(error(&stale), "second_factor_invalid");
+        session
+            .fails("PUT /v1/me/totp", json!({"code": factor.stale_code()}), "second_factor_invalid")
+            .await;
         let codes = self.repeat(session, "PUT /v1/me/totp", first).await;
         self.keep_recovery_codes(&mut factor, &codes);
         self.secrets.extend([factor.secret.clone().into(), factor.seed()]);
@@ -191,7 +131,9 @@ impl Team {
     }
 
     async fn add_user(&mut self, name: &str) -> (Api, Factor) {
-        let session = self.nodes[0].with(&self.nodes[0].register(name).await);
+        let body = json!({"name": name, "password": PASSWORD});
+        let session =
+            self.nodes[0].with_session(&self.nodes[0].ok("POST /v1/register", body).await);
         let factor = self.enroll(&session, None).await;
         (session, factor)
     }
@@ -201,21 +143,18 @@ impl Team {
         // An old chatctl sends this body, and prints the message and the hint.
         let body = json!({"name": "ann", "password": PASSWORD});
         let refused = self.nodes[1].call("POST /v1/login", body).await;
-        assert_eq!(error(&refused), "second_factor_required");
+        assert_eq!(outcome(&refused), "second_factor_required");
         let text = |field| refused["error"][field].as_str().unwrap();
         assert!(text("message").contains("two-factor") && text("hint").contains("upgrade chatctl"));
 
         for code in [factor.next_code(), factor.recovery_code().to_lowercase()] {
             let guess = json!({"name": "ann", "password": "not the password", "code": code});
-            assert_eq!(
-                error(&self.nodes[0].call("POST /v1/login", guess).await),
-                "bad_credentials"
-            );
+            self.nodes[0].fails("POST /v1/login", guess, "bad_credentials").await;
             let logins =
-                join_all(self.nodes.iter().map(|node| node.log_in("ann", Some(&code)))).await;
-            let mut errors: Vec<_> = logins.iter().map(error).collect();
+                join_all(self.nodes.iter().map(|node| log_in(node, "ann", Some(&code)))).await;
+            let mut errors: Vec<_> = logins.iter().map(outcome).collect();
             errors.sort_unstable();
-            assert_eq!(errors, ["", "second_factor_invalid", "second_factor_invalid"]);
+            assert_eq!(errors, ["ok", "second_factor_invalid", "second_factor_invalid"]);
         }
         let security = ann.get("/v1/me/security").await;
         assert_eq!(
@@ -229,24 +168,23 @@ impl Team {
         let proof = |code: String| json!({"password": PASSWORD, "code": code});
         for request in ["POST /v1/me/totp", "DELETE /v1/me/totp", "POST /v1/me/totp/recovery-codes"]
         {
-            let without_code = bob.call(request, json!({"password": PASSWORD})).await;
-            assert_eq!(error(&without_code), "second_factor_required", "{request}");
-            let without_password = bob.call(request, json!({"code": old.recovery_codes[0]})).await;
-            assert_eq!(error(&without_password), "confirmation_required", "{request}");
+            bob.fails(request, json!({"password": PASSWORD}), "second_factor_required").await;
+            bob.fails(request, json!({"code": old.recovery_codes[0]}), "confirmation_required")
+                .await;
         }
         let replaced = old.recovery_code();
         let request = "POST /v1/me/totp/recovery-codes";
         let codes = self.repeat(&bob, request, proof(old.recovery_code())).await;
         self.keep_recovery_codes(&mut old, &codes);
-        assert_eq!(error(&bob.log_in("bob", Some(&replaced)).await), "second_factor_invalid");
+        assert_eq!(outcome(&log_in(&bob, "bob", Some(&replaced)).await), "second_factor_invalid");
 
-        let other_session = bob.with(&bob.log_in("bob", Some(&old.recovery_code())).await);
+        let other_session =
+            bob.with_session(&log_in(&bob, "bob", Some(&old.recovery_code())).await);
         let mut new = self.enroll(&bob, Some(&old.next_code())).await;
-        assert_eq!(error(&other_session.get("/v1/me").await), "session_ended");
-        let refused = bob.call("DELETE /v1/me/totp", proof(old.recovery_code())).await;
-        assert_eq!(error(&refused), "second_factor_invalid");
+        other_session.fails("GET /v1/me", Value::Null, "session_ended").await;
+        bob.fails("DELETE /v1/me/totp", proof(old.recovery_code()), "second_factor_invalid").await;
         self.repeat(&bob, "DELETE /v1/me/totp", proof(new.next_code())).await;
-        assert_eq!(error(&bob.log_in("bob", None).await), "");
+        assert_eq!(outcome(&log_in(&bob, "bob", None).await), "ok");
     }
 
     async fn a_reset_link_needs_a_code_unless_an_admin_removes_the_factor(&mut self) {
@@ -256,17 +194,17 @@ impl Team {
             let body = json!({"token": link["token"], "new_password": PASSWORD, "code": code});
             self.nodes[1].call("POST /v1/reset", body).await
         };
-        assert_eq!(error(&reset(None).await), "second_factor_required");
-        assert_eq!(error(&reset(Some(factor.stale_code())).await), "second_factor_invalid");
-        let cat = cat.with(&reset(Some(factor.next_code())).await);
+        assert_eq!(outcome(&reset(None).await), "second_factor_required");
+        assert_eq!(outcome(&reset(Some(factor.stale_code())).await), "second_factor_invalid");
+        let cat = cat.with_session(&reset(Some(factor.next_code())).await);
 
         for request in ["GET /v1/admin/users/ann/totp", "DELETE /v1/admin/users/ann/totp"] {
-            assert_eq!(error(&cat.call(request, Value::Null).await), "not_allowed");
+            cat.fails(request, Value::Null, "not_allowed").await;
         }
         assert_eq!(self.owner.get("/v1/admin/users/cat/totp").await, json!({"totp": true}));
         self.owner.ok("DELETE /v1/admin/users/cat/totp", Value::Null).await;
         assert_eq!(self.owner.get("/v1/admin/users/cat/totp").await, json!({"totp": false}));
-        assert_eq!(error(&cat.log_in("cat", None).await), "");
+        assert_eq!(outcome(&log_in(&cat, "cat", None).await), "ok");
         assert_eq!(self.audited_removal("cat").await["by"], "owner");
     }
 
@@ -281,48 +219,44 @@ impl Team {
         let (dan, mut factor) = self.add_user("dan").await;
         let login = json!({"name": "dan", "password": PASSWORD, "code": factor.recovery_code()});
         let key = Uuid::now_v7();
-        assert_eq!(error(&dan.call_with(key, "POST /v1/login", &login).await), "");
+        assert_eq!(outcome(&dan.send_with_key("POST /v1/login", &login, key).await.json()), "ok");
         let guess = factor.stale_code();
         for node in &self.nodes {
-            assert_eq!(error(&node.log_in("dan", Some(&guess)).await), "second_factor_invalid");
+            assert_eq!(outcome(&log_in(node, "dan", Some(&guess)).await), "second_factor_invalid");
         }
         self.cluster.kill(self.leader);
         for node in &self.nodes[..2] {
-            assert_eq!(error(&node.log_in("cat", None).await), "", "there is a new leader");
+            assert_eq!(outcome(&log_in(node, "cat", None).await), "ok", "there is a new leader");
         }
-        let guesses = (0..8).map(|number| self.nodes[number % 2].log_in("dan", Some(&guess)));
+        let guesses = (0..8).map(|number| log_in(&self.nodes[number % 2], "dan", Some(&guess)));
         let mut responses = join_all(guesses).await;
-        responses.retain(|response| error(response) != "second_factor_invalid");
+        responses.retain(|response| outcome(response) != "second_factor_invalid");
         assert!(responses.len() >= 6, "only two of the five guesses were left: {responses:?}");
-        responses.push(dan.log_in("dan", Some(&factor.next_code())).await);
+        responses.push(log_in(&dan, "dan", Some(&factor.next_code())).await);
         for response in responses {
-            assert_eq!(error(&response), "second_factor_locked");
+            assert_eq!(outcome(&response), "second_factor_locked");
             let message = response["error"]["message"].as_str().unwrap();
             assert!(message.ends_with("try again in 1 minute"), "{message}");
         }
-        let retry = self.nodes[1].call_with(key, "POST /v1/login", &login).await;
-        assert_eq!(error(&retry), "", "a retry is not a guess");
-        assert_eq!(error(&dan.log_in("dan", Some(&factor.recovery_code())).await), "");
+        let retry = self.nodes[1].send_with_key("POST /v1/login", &login, key).await.json();
+        assert_eq!(outcome(&retry), "ok", "a retry is not a guess");
+        assert_eq!(outcome(&log_in(&dan, "dan", Some(&factor.recovery_code())).await), "ok");
     }
 
     /// Returns the owner's factor.
     async fn the_requirement_makes_users_enroll(&mut self) -> Factor {
         let (owner, on) = (self.owner.clone(), json!({"require_second_factor": true}));
-        let refused = owner.call("PATCH /v1/admin/settings", on.clone()).await;
-        assert_eq!(error(&refused), "enrollment_required");
+        owner.fails("PATCH /v1/admin/settings", on.clone(), "enrollment_required").await;
         let mut factor = self.enroll(&owner, None).await;
-        let before = owner.with(&owner.log_in("cat", None).await);
+        let before = owner.with_session(&log_in(&owner, "cat", None).await);
         owner.ok("PATCH /v1/admin/settings", on).await;
-        assert_eq!(error(&before.get("/v1/me").await), "session_ended");
-        let cat = owner.with(&owner.log_in("cat", None).await);
-        assert_eq!(error(&cat.get("/v1/channels").await), "enrollment_required");
+        before.fails("GET /v1/me", Value::Null, "session_ended").await;
+        let cat = owner.with_session(&log_in(&owner, "cat", None).await);
+        cat.fails("GET /v1/channels", Value::Null, "enrollment_required").await;
         self.enroll(&cat, None).await;
-        assert_eq!(error(&cat.get("/v1/channels").await), "");
+        cat.get("/v1/channels").await;
         let proof = json!({"password": PASSWORD, "code": factor.recovery_code()});
-        assert_eq!(
-            error(&owner.call("DELETE /v1/me/totp", proof).await),
-            "second_factor_mandatory"
-        );
+        owner.fails("DELETE /v1/me/totp", proof, "second_factor_mandatory").await;
         factor
     }
 
@@ -334,31 +268,30 @@ impl Team {
         let code = printed.lines().find_map(|line| line.strip_prefix("  ")).unwrap();
         self.add_secret(code);
         let node = self.nodes[1].clone();
-        assert_eq!(error(&node.log_in("ann", Some(code)).await), "second_factor_invalid");
+        assert_eq!(outcome(&log_in(&node, "ann", Some(code)).await), "second_factor_invalid");
         for _ in 0..5 {
-            node.log_in("owner", Some(&lost.stale_code())).await;
+            log_in(&node, "owner", Some(&lost.stale_code())).await;
         }
-        let locked = node.log_in("owner", Some(&lost.next_code())).await;
-        assert_eq!(error(&locked), "second_factor_locked");
+        let locked = log_in(&node, "owner", Some(&lost.next_code())).await;
+        assert_eq!(outcome(&locked), "second_factor_locked");
 
-        let owner = self.owner.with(&node.log_in("owner", Some(code)).await);
-        assert_eq!(error(&self.owner.get("/v1/me").await), "session_ended");
+        let owner = self.owner.with_session(&log_in(&node, "owner", Some(code)).await);
+        self.owner.fails("GET /v1/me", Value::Null, "session_ended").await;
         assert_eq!(owner.get("/v1/me/security").await["must_enroll"], true);
         let factor = self.enroll(&owner, None).await;
         self.owner = owner;
         assert_eq!(self.audited_removal("owner").await["by"], "");
-        assert_eq!(error(&node.log_in("owner", Some(code)).await), "second_factor_invalid");
+        assert_eq!(outcome(&log_in(&node, "owner", Some(code)).await), "second_factor_invalid");
         factor
     }
 
     async fn factors_survive_a_restore_only_with_the_seal_key(&mut self, mut factor: Factor) {
         let backup = self.cluster.dir().join("backup");
-        let download = self.owner.request("GET /v1/admin/backup").send().await.unwrap();
-        fs::write(&backup, download.error_for_status().unwrap().bytes().await.unwrap()).unwrap();
+        fs::write(&backup, self.owner.download("/v1/admin/backup").await).unwrap();
         let used_since = factor.recovery_code();
-        assert_eq!(error(&self.owner.log_in("owner", Some(&used_since)).await), "");
-        let metrics = self.owner.request("GET /metrics").send().await.unwrap();
-        self.assert_no_secret_in("the metrics", &metrics.bytes().await.unwrap());
+        assert_eq!(outcome(&log_in(&self.owner, "owner", Some(&used_since)).await), "ok");
+        let metrics = self.owner.send_once("GET /metrics", Value::Null).await;
+        self.assert_no_secret_in("the metrics", &metrics.body);
         self.cluster.kill_all(&[self.leader % 3 + 1, (self.leader + 1) % 3 + 1]);
         self.assert_no_secret_under(&self.cluster.dir());
 
@@ -380,14 +313,14 @@ impl Team {
         let mut kept = Cluster::restore_sealed(PROGRAMS, 1, &backup, &key);
         let mut forgotten = Cluster::restore_without_sealed(PROGRAMS, 1, &backup);
         tokio::join!(kept.spawn_all(), forgotten.spawn_all());
-        let node = Api::of(&kept, 1);
-        assert_eq!(error(&node.log_in("owner", None).await), "second_factor_required");
+        let node = anonymous(&kept, 1);
+        assert_eq!(outcome(&log_in(&node, "owner", None).await), "second_factor_required");
         for code in [factor.next_code(), used_since] {
-            assert_eq!(error(&node.log_in("owner", Some(&code)).await), "");
+            assert_eq!(outcome(&log_in(&node, "owner", Some(&code)).await), "ok");
         }
-        let node = Api::of(&forgotten, 1);
-        let owner = node.with(&node.log_in("owner", None).await);
-        assert_eq!(error(&owner.get("/v1/channels").await), "enrollment_required");
+        let node = anonymous(&forgotten, 1);
+        let owner = node.with_session(&log_in(&node, "owner", None).await);
+        owner.fails("GET /v1/channels", Value::Null, "enrollment_required").await;
         owner.ok("POST /v1/me/totp", json!({"password": PASSWORD})).await;
     }
 

@@ -131,9 +131,10 @@ impl Hook {
     async fn create(cluster: &Cluster, owner: &Client, node: u64, channel: &str) -> Self {
         owner.create_channel(channel, false, None).await.unwrap();
         let hooks = format!("{}/v1/hooks", cluster.url(node));
-        let request = cluster.http().post(&hooks).bearer_auth(owner.token().unwrap());
-        let response = request.json(&json!({"channel": channel, "label": channel})).send().await;
-        let hook: Value = response.unwrap().error_for_status().unwrap().json().await.unwrap();
+        let body = json!({"channel": channel, "label": channel});
+        let response = cluster.api_as(owner, node).send_once("POST /v1/hooks", body).await;
+        assert!(response.status.is_success(), "{}", response.text());
+        let hook = response.json();
         let (_, token) = hook["url"].as_str().unwrap().rsplit_once('/').unwrap();
         Self { channel: format!("#{channel}").parse().unwrap(), url: format!("{hooks}/{token}") }
     }

@@ -87,12 +87,11 @@ async fn an_internally_retried_send_without_a_key_returns_201() {
     owner.create_channel("general", false, None).await.unwrap();
     let leader = cluster.leader(&owner).await;
     let follower = cluster.ids().into_iter().find(|id| *id != leader).unwrap();
-    let (http, token) = (cluster.http(), owner.token().unwrap());
+    let api = cluster.api_as(&owner, follower);
     let mut sends = JoinSet::new();
     for number in 0..200 {
         let body = json!({"to": "#general", "text": number.to_string()});
-        let send = http.post(format!("{}/v1/messages", cluster.url(follower)));
-        let send = send.bearer_auth(&token).json(&body);
+        let send = api.request("POST /v1/messages").json(&body);
         sends.spawn(async move { send.send().await.unwrap().status() });
     }
     let first = sends.join_next().await.unwrap().unwrap();

@@ -106,12 +106,9 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
 
     let owner = cluster.client(&cluster.ids());
     owner.login("owner", PASSWORD).await.unwrap();
-    let request = cluster
-        .http()
-        .post(format!("{}/v1/messages", cluster.url(1)))
-        .bearer_auth(owner.token().unwrap());
-    let refused = request.json(&json!({"to": "#general", "text": "refused"})).send().await.unwrap();
-    assert!(refused.text().await.unwrap().contains("disk_full"));
+    let body = json!({"to": "#general", "text": "refused"});
+    let refused = cluster.api_as(&owner, 1).send_once("POST /v1/messages", body).await;
+    assert!(refused.text().contains("disk_full"));
     owner.change_user("mallory", json!({"suspended": true})).await.unwrap();
     let leader = cluster.leader(&owner).await;
     owner.delete_channel("dump").await.unwrap();
@@ -151,15 +148,9 @@ async fn a_node_that_cannot_follow_the_log_is_not_ready_and_passes_its_clients_o
         wan.cluster.http().get(format!("{}/readyz", wan.cluster.url(1))).send().await.unwrap();
     assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(ready.text().await.unwrap().contains("its disk is full"));
-    let request = wan.cluster.http().post(format!("{}/v1/messages", wan.cluster.url(1)));
-    let request = request
-        .bearer_auth(wan.owner.token().unwrap())
-        .json(&json!({"to": "#general", "text": "here"}));
-    assert_eq!(
-        request.send().await.unwrap().status(),
-        StatusCode::SERVICE_UNAVAILABLE,
-        "the outcome is known"
-    );
+    let body = json!({"to": "#general", "text": "here"});
+    let refused = wan.cluster.api_as(&wan.owner, 1).send_once("POST /v1/messages", body).await;
+    assert_eq!(refused.status, StatusCode::SERVICE_UNAVAILABLE, "the outcome is known");
 
     disk.remove_ballast();
     wan.wait_until_served_by(&http, &[1]).await;

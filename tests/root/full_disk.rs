@@ -7,9 +7,9 @@ use std::{fs, path::Path, time::Duration};
 
 use chatctl::{ClusterStatus, Outgoing};
 use futures_util::{StreamExt as _, stream};
-use reqwest::Response;
-use serde_json::json;
+use serde_json::{Value, json};
 use tests::{
+    api::ApiResponse,
     cluster::{Cluster, FATAL_NAME, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where},
@@ -39,35 +39,31 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     }
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    let token = owner.token().unwrap();
     let send = async |id: u64, text: &str| {
-        let url = format!("{}/v1/messages", cluster.url(id));
         let body = json!({"to": "#general", "text": text});
-        cluster.http().post(url).bearer_auth(&token).json(&body).send().await.unwrap()
+        cluster.api_as(&owner, id).send_once("POST /v1/messages", body).await
     };
     // Read every page: free space is checked once a second, and many sends may be accepted before that.
     let read = async |cluster: &Cluster, id: u64| {
         let mut all = Vec::new();
         loop {
             let after = all.len();
-            let path = format!("/v1/channels/general/messages?after={after}&limit=200");
-            let url = format!("{}{path}", cluster.url(id));
-            let response = cluster.http().get(url).bearer_auth(&token).send().await.unwrap();
-            assert_eq!(response.status(), 200, "node {id}");
-            let page = texts(response).await;
+            let line = format!("GET /v1/channels/general/messages?after={after}&limit=200");
+            let response = cluster.api_as(&owner, id).send_once(&line, Value::Null).await;
+            assert_eq!(response.status, 200, "node {id}");
+            let page = texts(&response.json());
             if page.is_empty() {
                 return all;
             }
             all.extend(page);
         }
     };
-    assert_eq!(send(1, "before").await.status(), 201);
+    assert_eq!(send(1, "before").await.status, 201);
 
     // Low on space: followers can still store what the leader accepted before it noticed.
     disk.fill_up_to(RESERVE_BYTES * 3 / 4);
     for id in cluster.ids() {
-        eventually("the node refuses writes", async || is_disk_full(send(id, "lost").await).await)
-            .await;
+        eventually("the node refuses writes", async || is_disk_full(&send(id, "lost").await)).await;
         assert_eq!(read(&cluster, id).await[0], "before");
     }
     status_where(&owner, "the full disks are reported", |status| disk_states(status) == ["low"; 3])
@@ -75,16 +71,16 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     let refused_at = read(&cluster, 1).await;
     // Taking access away must not wait for space. Closing a conversation can.
     assert!(owner.make_channel_private("general").await.unwrap().private);
-    let close = cluster.http().put(format!("{}/v1/direct/owner/closed", cluster.url(1)));
-    assert!(is_disk_full(close.bearer_auth(&token).send().await.unwrap()).await);
-    let profiles = cluster.http().post(format!("{}/v1/import/profiles", cluster.url(1)));
-    let profiles = profiles.json(&json!({"profiles": []})).bearer_auth(&token);
-    assert!(is_disk_full(profiles.send().await.unwrap()).await);
+    let api = cluster.api_as(&owner, 1);
+    assert!(is_disk_full(&api.send_once("PUT /v1/direct/owner/closed", Value::Null).await));
+    assert!(is_disk_full(
+        &api.send_once("POST /v1/import/profiles", json!({"profiles": []})).await
+    ));
 
     disk.remove_ballast();
     for id in cluster.ids() {
         eventually("the node accepts writes again", async || {
-            send(id, &format!("after {id}")).await.status() == 201
+            send(id, &format!("after {id}")).await.status == 201
         })
         .await;
     }
@@ -95,7 +91,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     assert_eq!(all.len(), refused_at.len() + 3, "rejected messages were not stored: {all:?}");
 
     disk.fill_up_to(RESERVE_BYTES * 3 / 4);
-    eventually("writes are refused", async || is_disk_full(send(1, "last").await).await).await;
+    eventually("writes are refused", async || is_disk_full(&send(1, "last").await)).await;
     let all = read(&cluster, 1).await;
     disk.fill_up_to(0);
     let leader = cluster.leader(&owner).await;
@@ -161,13 +157,13 @@ async fn deleting_frees_space_although_the_checkpoint_exceeds_the_configured_res
         let member = cluster.client(&[1]);
         member.register(&format!("user{number}"), PASSWORD, None).await.unwrap();
         let uploads = (0..100).map(async |_| {
-            let request = cluster.http().post(format!("{}/v1/files", cluster.url(1)));
-            let request = request
+            let request = cluster
+                .api_as(&member, 1)
+                .request("POST /v1/files")
                 .header("Tus-Resumable", "1.0.0")
                 .header("Upload-Length", 1)
                 .header("Upload-Metadata", &metadata);
-            let sent = request.bearer_auth(member.token().unwrap()).send().await;
-            assert_eq!(sent.unwrap().status(), 201);
+            assert_eq!(request.send().await.unwrap().status(), 201);
         });
         stream::iter(uploads).buffer_unordered(8).count().await;
     }
@@ -179,10 +175,9 @@ async fn deleting_frees_space_although_the_checkpoint_exceeds_the_configured_res
             disk.fill_up_to(free_bytes);
             // Compaction may still be freeing space.
             tokio::time::sleep(Duration::from_secs(2)).await;
-            let request = cluster.http().post(format!("{}/v1/messages", cluster.url(1)));
-            let request = request.json(&json!({"to": "#general", "text": "more"}));
-            let response = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
-            response.text().await.unwrap().contains(advice)
+            let body = json!({"to": "#general", "text": "more"});
+            let response = cluster.api_as(&owner, 1).send_once("POST /v1/messages", body).await;
+            response.text().contains(advice)
         })
         .await;
     };
@@ -251,13 +246,12 @@ async fn a_follower_with_a_full_disk_fails_reads_quickly() {
     owner.create_channel("general", false, None).await.unwrap();
     disk.fill_up_to(RESERVE_BYTES / 4);
     let others = cluster.client_with(&[2, 3], owner.token());
-    let url = format!("{}/v1/conversations", cluster.url(1));
     eventually("the lagging node rejects reads", async || {
         let (to, text) = (general(), "onward".to_owned());
         let (reply_to, after_request, request_id) = (None, None, None);
         others.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
         let requested_at = Instant::now();
-        let read = cluster.http().get(&url).bearer_auth(owner.token().unwrap()).send();
+        let read = cluster.api_as(&owner, 1).request("GET /v1/conversations").send();
         let status = read.await.expect("the node responds before the client times out").status();
         assert!(requested_at.elapsed() < Duration::from_secs(3), "{:?}", requested_at.elapsed());
         status == 503
@@ -277,12 +271,11 @@ async fn an_upload_completes_when_one_disk_fills_up() {
     let owner = cluster.owner().await;
     let token = owner.token().unwrap();
     let uploader = Uploader::new(&cluster, &[1, 2], &token);
-    let url = format!("{}/v1/files", cluster.url(1));
     let begin = async |bytes: usize| {
-        let request = cluster.http().post(&url).bearer_auth(&token);
-        request.header("Upload-Length", bytes).send().await.unwrap()
+        let request = cluster.api_as(&owner, 1).request("POST /v1/files");
+        ApiResponse::of(request.header("Upload-Length", bytes)).await
     };
-    eventually("a large file is refused", async || is_disk_full(begin(25 << 20).await).await).await;
+    eventually("a large file is refused", async || is_disk_full(&begin(25 << 20).await)).await;
 
     let bytes = random_bytes("halves", 4 << 20);
     let id = uploader.begin(bytes.len()).await;
@@ -351,9 +344,8 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     owner.create_channel("general", false, None).await.unwrap();
     // A spare that cannot be finished is removed, which would make room for the checkpoints.
     eventually("the spare segments are ready", async || {
-        let request = cluster.http().get(format!("{}/metrics", cluster.url(1)));
-        let metrics = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
-        metrics.text().await.unwrap().contains("log_spare_segments 2")
+        let metrics = cluster.api_as(&owner, 1).send_once("GET /metrics", Value::Null).await;
+        metrics.text().contains("log_spare_segments 2")
     })
     .await;
     let mut accepted = 0;
@@ -380,20 +372,18 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
 }
 
 /// Whether a write failed with `disk_full`. The only other allowed outcome is success.
-async fn is_disk_full(response: Response) -> bool {
-    let status = response.status();
-    if status == 201 {
+fn is_disk_full(response: &ApiResponse) -> bool {
+    if response.status == 201 {
         return false;
     }
-    assert_eq!(status, 503);
-    assert_eq!(response.headers()["retry-after"], "1");
-    let error: serde_json::Value = response.json().await.unwrap();
+    assert_eq!(response.status, 503);
+    assert_eq!(response.headers["retry-after"], "1");
+    let error = response.json();
     assert_eq!(error["error"]["code"], "disk_full", "{error}");
     true
 }
 
-async fn texts(response: Response) -> Vec<String> {
-    let page: serde_json::Value = response.json().await.unwrap();
+fn texts(page: &Value) -> Vec<String> {
     let items = page["items"].as_array().unwrap().iter();
     items.map(|message| message["text"].as_str().unwrap().to_owned()).collect()
 }

@@ -9,8 +9,9 @@ use std::{
 
 use serde_json::{Value, json};
 use tests::{
+    api::text,
     cluster::{Cluster, PASSWORD, eventually},
-    golden::{Api, Release, text},
+    golden::{Release, Sessions},
     operator_cli::Cli,
 };
 use tokio::time::sleep;
@@ -34,8 +35,8 @@ async fn start_on_that_day(release: Release) -> (Cluster, Value) {
     (cluster, state)
 }
 
-fn resume_sessions(cluster: &Cluster, state: &Value) -> Api {
-    let mut api = Api::new(cluster);
+fn resume_sessions(cluster: &Cluster, state: &Value) -> Sessions {
+    let mut api = Sessions::new(cluster);
     api.tokens =
         ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
     api
@@ -46,7 +47,7 @@ async fn sessions_links_and_uploads_of_0_2_survive_the_upgrade() {
     let release = Release(2);
     let _lock = release.lock_address().await;
     let (cluster, state) = start_on_that_day(release).await;
-    let mut api = Api::new(&cluster);
+    let mut api = Sessions::new(&cluster);
     for user in ["ann", "bob"] {
         let file = cluster.dir().join(format!("state/holdfast/{user}.json"));
         let session: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
@@ -121,17 +122,17 @@ async fn undo_periods_guests_and_invites_of_0_7_survive_the_upgrade() {
     resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
 }
 
-async fn count_messages(api: &Api, channel: &str) -> usize {
+async fn count_messages(api: &Sessions, channel: &str) -> usize {
     let page = api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
     page["items"].as_array().unwrap().iter().filter(|it| it["text"].is_string()).count()
 }
 
-async fn count_undoable(api: &Api) -> usize {
+async fn count_undoable(api: &Sessions) -> usize {
     api.get("ann", "/v1/undo").await["items"].as_array().unwrap().len()
 }
 
 /// Confirms the date. `#daily` loses its two overdue messages, and keeps the one from the uncertain period.
-async fn confirm_time_of_0_6(cli: &Cli, api: &Api) {
+async fn confirm_time_of_0_6(cli: &Cli, api: &Sessions) {
     assert_eq!(count_messages(api, "daily").await, 3);
     cli.expect(0, &["cluster", "confirm-time", "--yes"]);
     eventually("retention catches up", async || count_messages(api, "daily").await <= 1).await;
@@ -140,7 +141,7 @@ async fn confirm_time_of_0_6(cli: &Cli, api: &Api) {
 }
 
 /// Starts the data of 0.6.0, whose learner keeps it at level 16.
-async fn start_0_6() -> (Cluster, Cli, Api) {
+async fn start_0_6() -> (Cluster, Cli, Sessions) {
     let (cluster, state) = start_on_that_day(Release(6)).await;
     let (cli, api) = (Cli::logged_in(&cluster, "ann"), resume_sessions(&cluster, &state));
     (cluster, cli, api)

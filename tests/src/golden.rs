@@ -10,11 +10,13 @@ use std::{
     time::Duration,
 };
 
-use reqwest::Method;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::cluster::{Cluster, PASSWORD, Programs, WAIT_TIMEOUT};
+use crate::{
+    api::{Api, ApiResponse, text},
+    cluster::{Cluster, Programs, WAIT_TIMEOUT},
+};
 
 /// The directory `tests/golden/vN-node`.
 #[derive(Clone, Copy, Debug)]
@@ -68,11 +70,6 @@ impl Release {
     }
 }
 
-/// Returns a JSON string.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap()
-}
-
 /// Asserts that `actual` has everything in `expected`. Later releases may add keys to objects.
 fn assert_contains(actual: &Value, expected: &Value, path: &str) {
     match (actual, expected) {
@@ -92,53 +89,36 @@ fn assert_contains(actual: &Value, expected: &Value, path: &str) {
 
 /// An HTTP client with a session for each user whose responses were recorded.
 #[derive(Debug)]
-pub struct Api {
-    http: reqwest::Client,
-    url: String,
+pub struct Sessions {
+    api: Api,
     /// The token of each user.
     pub tokens: BTreeMap<&'static str, String>,
 }
 
-impl Api {
+impl Sessions {
     /// Creates a client without sessions.
     pub fn new(cluster: &Cluster) -> Self {
-        Self { http: cluster.http(), url: cluster.url(1).to_owned(), tokens: BTreeMap::new() }
-    }
-
-    /// Logs in ann and bob.
-    pub async fn log_in(cluster: &Cluster) -> Self {
-        let mut api = Self::new(cluster);
-        for user in ["ann", "bob"] {
-            let client = cluster.client(&[1]);
-            client.login(user, PASSWORD).await.unwrap();
-            api.tokens.insert(user, client.token().unwrap());
-        }
-        api
+        Self { api: cluster.api(1), tokens: BTreeMap::new() }
     }
 
     /// Sends a request that must succeed, and returns its body. A user without a token is anonymous.
-    pub async fn request(&self, user: &str, method: Method, path: &str, body: Value) -> Vec<u8> {
-        let mut request = self.http.request(method, format!("{}{path}", self.url));
-        if let Some(token) = self.tokens.get(user) {
-            request = request.bearer_auth(token);
-        }
-        if !body.is_null() {
-            request = request.json(&body);
-        }
-        let response = request.timeout(WAIT_TIMEOUT).send().await.unwrap();
-        let (status, bytes) = (response.status(), response.bytes().await.unwrap());
-        assert!(status.is_success(), "{user}, {path}: {}", String::from_utf8_lossy(&bytes));
-        bytes.into()
+    pub async fn request(&self, user: &str, line: &str, body: Value) -> Vec<u8> {
+        let api = self.api.with_token(self.tokens.get(user).map_or("", String::as_str));
+        let response =
+            ApiResponse::of(api.request_with(line, &body, None).timeout(WAIT_TIMEOUT)).await;
+        assert!(response.status.is_success(), "{user}, {line}: {}", response.text());
+        response.body
     }
 
     /// Sends a GET request.
     pub async fn get(&self, user: &str, path: &str) -> Value {
-        serde_json::from_slice(&self.request(user, Method::GET, path, Value::Null).await).unwrap()
+        serde_json::from_slice(&self.request(user, &format!("GET {path}"), Value::Null).await)
+            .unwrap()
     }
 
     /// Sends a POST request.
     pub async fn post(&self, user: &str, path: &str, body: Value) -> Value {
-        serde_json::from_slice(&self.request(user, Method::POST, path, body).await).unwrap()
+        serde_json::from_slice(&self.request(user, &format!("POST {path}"), body).await).unwrap()
     }
 
     /// Checks the responses that are recorded in this file.
@@ -154,7 +134,8 @@ impl Api {
     pub async fn assert_downloads(&self, release: Release) {
         for recorded in release.json_lines("downloads.jsonl") {
             let (user, path) = (text(&recorded["user"]), text(&recorded["path"]));
-            let digest = Sha256::digest(self.request(user, Method::GET, path, Value::Null).await);
+            let digest =
+                Sha256::digest(self.request(user, &format!("GET {path}"), Value::Null).await);
             let digest: Vec<String> = digest.iter().map(|byte| format!("{byte:02x}")).collect();
             assert_eq!(digest.concat(), recorded["sha256"], "{path}");
         }

@@ -144,12 +144,9 @@ impl OidcProvider {
         start: Value,
         claims: Value,
     ) -> Value {
-        let http = cluster.http();
+        let api = cluster.api(id).with_token(session.unwrap_or_default());
         let post = async |step: &str, body: Value| -> Value {
-            let mut request = http.post(format!("{}/v1/sso/{step}", cluster.url(id))).json(&body);
-            if let Some(session) = session {
-                request = request.bearer_auth(session);
-            }
+            let request = api.request(&format!("POST /v1/sso/{step}")).json(&body);
             request.send().await.expect("a response").json().await.expect("JSON")
         };
         let started = post("start", start).await;

@@ -108,8 +108,7 @@ async fn served(cluster: &Cluster, name: &str, root: &str) -> Option<Vec<u8>> {
 }
 
 async fn metric(cluster: &Cluster, token: &str, name: &str) -> Option<u64> {
-    let request = cluster.http().get(format!("{}/metrics", cluster.url(1))).bearer_auth(token);
-    let text = request.send().await.unwrap().text().await.unwrap();
+    let text = cluster.api(1).with_token(token).send_once("GET /metrics", Value::Null).await.text();
     let prefix = format!("holdfast_certificate_{name} ");
     text.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
 }

@@ -313,13 +313,10 @@ async fn the_prompts_take_pasted_secrets_and_ask_for_the_key_back() {
 async fn no_account_reaches_the_setting_and_a_held_cluster_cannot_have_one() {
     let (s3, cluster) = (S3::start(1_000), Cluster::set_up(PROGRAMS, 1).await);
     let token = set_up_channel(&cluster).await.token().unwrap();
-    let route = format!("{}/v1/admin/offsite", cluster.url(1));
-    for request in [
-        cluster.http().get(&route),
-        cluster.http().put(&route).json(&json!({"revision": 0, "setting": null})),
-    ] {
-        let response = request.bearer_auth(&token).send().await.unwrap();
-        assert!(response.status() == 403 && response.text().await.unwrap().contains("host_only"));
+    for (method, body) in [("GET", json!(null)), ("PUT", json!({"revision": 0, "setting": null}))] {
+        let api = cluster.api(1).with_token(&token);
+        let response = api.send_once(&format!("{method} /v1/admin/offsite"), body).await;
+        assert!(response.status == 403 && response.text().contains("host_only"));
     }
     let cli = Cli::logged_in(&cluster, "owner");
     eventually("doctor passes with the notice", async || {

@@ -27,7 +27,7 @@ impl Team {
     }
 
     async fn accepts(&self, token: &str) -> bool {
-        let response = self.request("GET /v1/me", token, &Value::Null).send().await.unwrap();
+        let response = self.api(token).request("GET /v1/me").send().await.unwrap();
         assert!([200, 401, 403].contains(&response.status().as_u16()), "{response:?}");
         response.status().is_success()
     }
@@ -42,7 +42,7 @@ async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
     cluster.spawn_all().await;
     let client = cluster.owner().await;
     let (node, owner) = (cluster.leader(&client).await, client.token().unwrap());
-    let mut team = Team { http: cluster.http(), cluster, provider, node, owner };
+    let mut team = Team { api: cluster.api(1), cluster, provider, node, owner };
     team.set(json!({"sso_signup": true})).await;
 
     // Ann links an account with a password. Bob signs up at the provider, and adds a second factor.
@@ -85,7 +85,7 @@ async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
         team.provider.stand_in().people.remove("ann");
     })
     .await;
-    assert_eq!(code(&team.log_in("ann").await), "sso_refused");
+    assert_eq!(outcome(&team.log_in("ann").await), "sso_refused");
     assert!(team.accepts(&bob).await);
     assert_eq!(username(&team.flow("", json!({}), staff("ann")).await), "ann");
     assert_eq!(username(&team.log_in("ann").await), "ann");

@@ -5,6 +5,7 @@ use chat::limits::{LEVEL_15, NEWEST_LEVEL};
 use chatctl::Client;
 use serde_json::{Value, json};
 use tests::{
+    api::ApiResponse,
     cluster::{Cluster, PASSWORD, eventually},
     operator_cli::{Cli, send, status_where},
     workload::set_up_channel,
@@ -71,18 +72,20 @@ async fn the_cluster_restarts_after_two_checkpoints_and_its_backup_restores() {
 async fn a_held_cluster_refuses_a_new_undo_until_the_release_but_no_retry() {
     let (cluster, owner, cli) = held_cluster().await;
     let id = delete_bobs_channel(&cluster, &cli).await;
-    let error_code = async |node, key: &str, body: Value| {
-        let request = cluster.http().post(format!("{}/v1/undo/{id}", cluster.url(node)));
-        let request = request.bearer_auth(owner.token().unwrap()).header("idempotency-key", key);
-        let response = request.json(&body).send().await.unwrap();
-        response.json::<Value>().await.unwrap()["error"]["code"].take()
+    let error_code = async |node, key, body: Value| {
+        let request = cluster.api_as(&owner, node).request_with(
+            &format!("POST /v1/undo/{id}"),
+            &body,
+            Some(key),
+        );
+        ApiResponse::of(request).await.json()["error"]["code"].take()
     };
-    let (old, new) = (owner.request_id().to_string(), owner.request_id().to_string());
-    assert_eq!(error_code(1, &old, json!({"name": "general"})).await, "channel_exists");
+    let (old, new) = (owner.request_id(), owner.request_id());
+    assert_eq!(error_code(1, old, json!({"name": "general"})).await, "channel_exists");
     cli.expect(0, &["admin", "role", "bob", "guest"]);
     for node in cluster.ids() {
-        assert_eq!(error_code(node, &new, json!({})).await, "undo_needs_upgrade");
-        assert_eq!(error_code(node, &old, json!({"name": "general"})).await, "channel_exists");
+        assert_eq!(error_code(node, new, json!({})).await, "undo_needs_upgrade");
+        assert_eq!(error_code(node, old, json!({"name": "general"})).await, "channel_exists");
     }
     let refusal = cli.expect(1, &["admin", "undo", &id]);
     assert!(refusal.contains("make @bob a member"), "{refusal}");

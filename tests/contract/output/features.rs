@@ -7,6 +7,7 @@ use std::{
 
 use axum::{Router, routing::post};
 use serde_json::Value;
+use tests::api::text;
 use tokio::net::TcpListener;
 
 use super::{Recorder, record_types};
@@ -180,8 +181,4 @@ impl Recorder {
         self.run("alice", "cluster add", &addresses);
         self.run("alice", "cluster remove", &["4", "--yes"]);
     }
-}
-
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap()
 }

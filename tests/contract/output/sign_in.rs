@@ -7,12 +7,13 @@ use std::{
 
 use serde_json::{Value, json};
 use tests::{
+    api::text,
     cluster::{Cluster, PASSWORD},
     oidc_provider::OidcProvider,
     push_service::PushService,
 };
 
-use super::{Recorder, features::text, record_types};
+use super::{Recorder, record_types};
 use crate::totp_code;
 
 impl Recorder {
@@ -25,8 +26,9 @@ impl Recorder {
 
     /// Sends a request that only a browser sends, with Dave's session.
     async fn post(&self, cluster: &Cluster, path: &str, body: &Value) {
-        let request = cluster.http().post(format!("{}{path}", cluster.url(1))).json(body);
-        request.bearer_auth(self.token("dave")).send().await.unwrap().error_for_status().unwrap();
+        let request =
+            cluster.api(1).with_token(&self.token("dave")).request(&format!("POST {path}"));
+        request.json(body).send().await.unwrap().error_for_status().unwrap();
     }
 
     pub(super) async fn run_push(&mut self, cluster: &Cluster, service: &PushService) {

@@ -5,8 +5,9 @@ use std::{fs, path::Path};
 use chat::limits::{LEVEL_12, NEWEST_LEVEL};
 use serde_json::Value;
 use tests::{
+    api::text,
     cluster::{Cluster, PASSWORD, eventually},
-    golden::{Api, text},
+    golden::Sessions,
     oidc_provider::OidcProvider,
     operator_cli::Cli,
     uploader::{Uploader, random_bytes},
@@ -28,7 +29,7 @@ pub(super) struct Team {
     pub(super) row: &'static Row,
     pub(super) source: Source,
     pub(super) cluster: Cluster,
-    pub(super) api: Api,
+    pub(super) api: Sessions,
     /// `chatctl` with a session of the owner.
     pub(super) cli: Cli,
     pub(super) provider: Option<OidcProvider>,
@@ -95,7 +96,7 @@ impl Team {
         assert_eq!(self.cluster.terminate(1).await, Some(0));
         self.cluster.spawn_all().await;
         let tokens = std::mem::take(&mut self.api.tokens);
-        self.api = Api::new(&self.cluster);
+        self.api = Sessions::new(&self.cluster);
         self.api.tokens = tokens;
     }
 
@@ -167,8 +168,8 @@ impl Team {
     }
 }
 
-async fn log_in(row: &Row, cluster: &Cluster) -> (Api, Cli) {
-    let mut api = Api::new(cluster);
+async fn log_in(row: &Row, cluster: &Cluster) -> (Sessions, Cli) {
+    let mut api = Sessions::new(cluster);
     for &user in row.users {
         let client = cluster.client(&[1]);
         client.login(user, PASSWORD).await.unwrap();

@@ -1,13 +1,8 @@
 //! The checks of release 0.2.0.
 
 use engine::config::Config;
-use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{
-    cluster::PASSWORD,
-    golden::{Release, text},
-    uploader::random_bytes,
-};
+use tests::{api::text, cluster::PASSWORD, golden::Release, uploader::random_bytes};
 
 use super::{Source, Team, v1::GoldenCli};
 use crate::PROGRAMS;
@@ -44,7 +39,7 @@ pub(super) async fn write_and_restart(team: &mut Team) {
     let body = json!({"to": "#general", "text": "a later reply for @ann", "reply_to": id});
     let reply = api.post("bob", "/v1/messages", body).await;
     let reaction = format!("/v1/messages/{}/reactions/:ship1:", text(&reply["id"]));
-    api.request("ann", Method::PUT, &reaction, Value::Null).await;
+    api.request("ann", &format!("PUT {reaction}"), Value::Null).await;
     let uploader = team.uploader("ann");
     let bytes = random_bytes("a later file", 100_000);
     let file = uploader.send(&bytes).await;

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 use tests::{
+    api::text,
     cluster::{PASSWORD, eventually},
-    golden::{Release, text},
+    golden::Release,
     operator_cli::chatctl_of,
 };
 
@@ -72,7 +73,7 @@ pub(super) async fn use_credentials_and_restart(team: &mut Team) {
             provider.sign_in(cluster, 1, None, json!({}), json!({"sub": round["subject"]})).await;
         assert!(session["token"].is_string(), "{session}");
         let hook = format!("/v1/hooks/{}", text(&round["hook"]));
-        api.request("", reqwest::Method::POST, &hook, json!({"text": "a later alert"})).await;
+        api.request("", &format!("POST {hook}"), json!({"text": "a later alert"})).await;
     }
     team.restart().await;
     let api = &team.api;

@@ -1,8 +1,7 @@
 //! The checks of release 0.5.0, including the data that this release could not load itself.
 
-use reqwest::Method;
 use serde_json::{Value, json};
-use tests::golden::{Release, text};
+use tests::{api::text, golden::Release};
 
 use super::{Source, Team, row};
 use crate::PROGRAMS;
@@ -27,7 +26,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
 async fn undo_all(team: &Team) {
     for action in RELEASE.json_lines("expiring.jsonl")[0]["body"]["items"].as_array().unwrap() {
         let path = format!("/v1/undo/{}", text(&action["id"]));
-        team.api.request("ann", Method::POST, &path, json!({})).await;
+        team.api.request("ann", &format!("POST {path}"), json!({})).await;
     }
     assert_eq!(team.texts("pending").await, ["the plan of pending", "a reply"]);
 }
@@ -43,7 +42,7 @@ pub(super) async fn undo_and_use_credentials(team: &mut Team) {
         api.tokens.insert("bot", text(&round["api_token"]).to_owned());
         assert_eq!(api.post("bot", "/slack/api/auth.test", json!({})).await["user"], round["bot"]);
         let unsubscribe = format!("/v1/email/unsubscribe/{}", text(&round["unsubscribe"]));
-        api.request("", Method::POST, &unsubscribe, Value::Null).await;
+        api.request("", &format!("POST {unsubscribe}"), Value::Null).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! The checks of release 0.6.0.
 
 use serde_json::{Value, json};
-use tests::golden::{Release, text};
+use tests::{api::text, golden::Release};
 
 use super::{Source, Team};
 

@@ -1,9 +1,8 @@
 //! The checks of release 0.7.0.
 
 use chat::{Command, limits::LEVEL_17};
-use reqwest::Method;
 use serde_json::{Value, json};
-use tests::golden::{Release, text};
+use tests::{api::text, golden::Release};
 
 use super::{
     Team,
@@ -36,7 +35,7 @@ pub(super) async fn reopen_dms_and_undo(team: &mut Team) {
     team.api.post("bob", "/v1/messages", json!({"to": "@carl1", "text": "again"})).await;
     for action in RELEASE.json_lines("expiring.jsonl")[0]["body"]["items"].as_array().unwrap() {
         let path = format!("/v1/undo/{}", text(&action["id"]));
-        team.api.request("ann", Method::POST, &path, json!({})).await;
+        team.api.request("ann", &format!("POST {path}"), json!({})).await;
     }
 
     team.restart().await;

@@ -105,11 +105,10 @@ pub(super) async fn check_click(team: &Team, question: u64) {
     let button = &message_json(team, question).await["buttons"][0];
     assert_eq!(button["label"], "Approve");
     // The bot's socket is on the first node.
-    let node = team.cluster.url(*team.cluster.ids().last().unwrap());
-    let url = format!("{node}/v1/messages/{question}/buttons/{}", button["id"].as_str().unwrap());
+    let node = *team.cluster.ids().last().unwrap();
+    let line = format!("POST /v1/messages/{question}/buttons/{}", button["id"].as_str().unwrap());
     let click = async || {
-        let request = team.cluster.http().post(&url).bearer_auth(team.owner.token().unwrap());
-        request.send().await.unwrap().status()
+        team.cluster.api_as(&team.owner, node).request(&line).send().await.unwrap().status()
     };
     assert_eq!(click().await, StatusCode::NO_CONTENT);
     let me = team.owner.me().await.unwrap().name;

@@ -169,9 +169,8 @@ async fn call_the_hanging_app(team: &Team, question: u64) {
         assert_eq!(reply.unwrap_err().code(), "bot_silent");
     }
     let button = &message_json(team, question).await["buttons"][0]["id"];
-    let (node, button) = (team.cluster.url(SURVIVOR), button.as_str().unwrap());
-    let click = team.cluster.http().post(format!("{node}/v1/messages/{question}/buttons/{button}"));
-    let response = click.bearer_auth(team.owner.token().unwrap()).send().await.unwrap();
+    let click = format!("POST /v1/messages/{question}/buttons/{}", button.as_str().unwrap());
+    let response = team.cluster.api_as(&team.owner, SURVIVOR).request(&click).send().await.unwrap();
     assert!(response.text().await.unwrap().contains("bot_silent"));
 }
 

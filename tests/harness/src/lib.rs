@@ -1,5 +1,6 @@
 //! Runs real nodes, clients and browsers for tests and benchmarks. It contains no server code, so it can run any build.
 
+pub mod api;
 pub mod backups;
 pub mod browser;
 pub mod cluster;

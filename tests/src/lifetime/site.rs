@@ -8,7 +8,6 @@ use std::{
 };
 
 use holdfast_client::{Client, ClusterStatus};
-use reqwest::Method;
 use serde_json::Value;
 use tokio::{process::Command, time::sleep};
 
@@ -101,18 +100,13 @@ impl Site {
     }
 
     /// Sends a request as the owner, to a cluster that is whole.
-    pub(super) async fn api(&self, method: Method, path: &str, body: Value) -> Value {
-        let request = self
-            .cluster
-            .http()
-            .request(method, format!("{}/v1/{path}", self.cluster.url(self.members[0])));
-        let request = request.bearer_auth(self.token.as_ref().unwrap());
-        let request = request.header("idempotency-key", uuid::Uuid::now_v7().to_string());
-        let request = if body.is_null() { request } else { request.json(&body) };
+    pub(super) async fn api(&self, line: &str, body: Value) -> Value {
+        let api = self.cluster.api(self.members[0]).with_token(self.token.as_ref().unwrap());
+        let request = api.request_with(line, &body, Some(uuid::Uuid::now_v7()));
         let response = patiently(async || {
             let response =
                 request.try_clone().unwrap().send().await.map_err(|error| error.to_string())?;
-            if response.status().is_server_error() {
+            if response.status().as_u16() > 500 {
                 Err(format!("{response:?}"))
             } else {
                 Ok(response)
@@ -120,7 +114,7 @@ impl Site {
         });
         let response = response.await;
         let (status, json) = (response.status(), response.json().await.unwrap_or_default());
-        assert!(status.is_success(), "{path} {body}: {status} {json}");
+        assert!(status.is_success(), "{line} {body}: {status} {json}");
         json
     }
 

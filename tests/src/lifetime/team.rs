@@ -9,7 +9,6 @@ use std::{
 };
 
 use holdfast_client::{Client, ClientError, FileContents, Outgoing, Upload};
-use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
@@ -44,13 +43,13 @@ pub(super) struct Traffic(Arc<AtomicBool>, JoinHandle<(Model, u64)>);
 impl Team {
     pub(super) async fn set_up(site: &Site, rng: Rng) -> Self {
         let settings = json!({"registration": "open", "erase_within": 5, "undo_within": UNDO_PERIOD.as_secs()});
-        site.api(Method::PATCH, "admin/settings", settings).await;
-        site.api(Method::POST, "bots", json!({"name": BOT})).await;
+        site.api("PATCH /v1/admin/settings", settings).await;
+        site.api("POST /v1/bots", json!({"name": BOT})).await;
         for name in PEOPLE {
             site.client(None).register(name, PASSWORD, None).await.unwrap();
         }
-        site.api(Method::PATCH, "admin/settings", json!({"registration": "invite"})).await;
-        site.api(Method::PATCH, "admin/users/gus", json!({"role": "guest"})).await;
+        site.api("PATCH /v1/admin/settings", json!({"registration": "invite"})).await;
+        site.api("PATCH /v1/admin/users/gus", json!({"role": "guest"})).await;
         let tokens = PEOPLE.into_iter().chain([BOT]).map(|name| (name, None)).collect();
         let mut team = Self { model: Model::default(), rng, tokens, counter: 0 };
         team.create_channel(site, ARCHIVE.into()).await;
@@ -58,10 +57,9 @@ impl Team {
     }
 
     async fn create_channel(&mut self, site: &Site, name: String) {
-        site.api(Method::POST, "channels", json!({"name": name})).await;
+        site.api("POST /v1/channels", json!({"name": name})).await;
         for (user, _) in &self.tokens {
-            site.api(Method::POST, &format!("channels/{name}/invites"), json!({"user": user}))
-                .await;
+            site.api(&format!("POST /v1/channels/{name}/invites"), json!({"user": user})).await;
         }
         self.model.channels.insert(name, Channel::default());
     }
@@ -70,7 +68,7 @@ impl Team {
     pub(super) async fn administer(&mut self, site: &Site) {
         self.await_undo_periods(site, UNDO_PERIOD - UNDO_MARGIN).await;
         let role = self.rng.pick(&["guest", "member", "admin"]);
-        site.api(Method::PATCH, "admin/users/bob", json!({"role": role})).await;
+        site.api("PATCH /v1/admin/users/bob", json!({"role": role})).await;
         while self.model.channels.len() < CHANNELS {
             self.counter += 1;
             self.create_channel(site, format!("project-{}", self.counter)).await;
@@ -88,7 +86,7 @@ impl Team {
             }
             *token = if *name == BOT {
                 let created =
-                    site.api(Method::POST, "tokens", json!({"bot": BOT, "label": "life"})).await;
+                    site.api("POST /v1/tokens", json!({"bot": BOT, "label": "life"})).await;
                 created["token"].as_str().map(str::to_owned)
             } else {
                 site.sign_in(name).await.token()
@@ -157,7 +155,7 @@ impl Traffic {
 
 /// Returns the id of a channel's pending action.
 async fn undo_id(site: &Site, channel: &str) -> Option<String> {
-    let pending = site.api(Method::GET, "undo", Value::Null).await;
+    let pending = site.api("GET /v1/undo", Value::Null).await;
     let action = pending["items"].as_array().unwrap().iter().find(|it| it["channel"] == channel)?;
     action["id"].as_str().map(str::to_owned)
 }
@@ -169,22 +167,22 @@ async fn change_channel(site: &Site, name: &str, channel: &mut Channel, rng: &mu
     match (rng.below(10), channel.is_open(), has_retention) {
         (0..7, false, _) => {
             let id = undo_id(site, name).await.unwrap();
-            site.api(Method::POST, &format!("undo/{id}"), json!({})).await;
+            site.api(&format!("POST /v1/undo/{id}"), json!({})).await;
             channel.pending = None;
         }
         (0, true, _) => {
-            site.api(Method::DELETE, &path, Value::Null).await;
+            site.api(&format!("DELETE /v1/{path}"), Value::Null).await;
             // That withdraws a retention which is still pending.
             channel.pending = Some((Pending::Deletion, now));
         }
         (1..4, true, false) => {
             // No sum of the periods that pass is near one of these.
             let days = *rng.pick(&[20, 100, 300]);
-            site.api(Method::PATCH, &path, json!({"retention": days * 86_400})).await;
+            site.api(&format!("PATCH /v1/{path}"), json!({"retention": days * 86_400})).await;
             channel.pending = Some((Pending::Retention(days), now));
         }
         (1, true, true) => {
-            site.api(Method::PATCH, &path, json!({"retention": "forever"})).await;
+            site.api(&format!("PATCH /v1/{path}"), json!({"retention": "forever"})).await;
             (channel.retention, channel.pending) = (None, None);
         }
         _ => {}
