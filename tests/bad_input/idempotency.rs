@@ -4,10 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use chatctl::{ClientError, Outgoing};
 use serde_json::{Value, json};
-use tests::{
-    cluster::{Cluster, PASSWORD},
-    delivery::full_history,
-};
+use tests::{cluster::PASSWORD, delivery::full_history, workload::cluster_with_channel};
 use uuid::{Builder, Uuid};
 
 use crate::{PROGRAMS, node_under_test::with_shared_node};
@@ -249,9 +246,7 @@ async fn two_devices_of_one_user_do_not_disturb_each_other() {
 /// Kills the leader before, during and after a request, then retries it. Each time it takes effect exactly once.
 #[tokio::test(flavor = "multi_thread")]
 async fn request_is_idempotent_across_a_leader_change_at_each_step() {
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let mut expected = Vec::new();
     for step in ["before", "during", "after"] {
         let leader = cluster.leader(&owner).await;

@@ -4,8 +4,8 @@ use std::net::{SocketAddr, UdpSocket};
 
 use election::Random;
 use tests::{
-    cluster::Cluster,
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    workload::cluster_with_channel,
 };
 
 use crate::PROGRAMS;
@@ -49,9 +49,7 @@ fn datagram(random: &mut Random) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread")]
 async fn random_datagrams_and_malformed_initials_do_not_disrupt_a_cluster() {
     const DATAGRAMS: usize = 30_000;
-    let cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let pids: Vec<u32> = cluster.ids().into_iter().map(|id| cluster.pid(id)).collect();
     let ports: Vec<SocketAddr> = cluster
         .ids()

@@ -1,8 +1,11 @@
 //! Even with `log.level = "trace"`, the node's log contains no message bodies or credentials.
 
-use chatctl::{Client, Outgoing, Target as To};
+use chatctl::{Client, Target as To};
 use serde_json::json;
-use tests::cluster::{Cluster, PASSWORD};
+use tests::{
+    cluster::{Cluster, PASSWORD},
+    workload::outgoing,
+};
 
 use crate::{PROGRAMS, node_under_test::Target, raw_client::with_timeout, websocket::Socket};
 
@@ -27,8 +30,7 @@ fn assert_no_secrets(log: &str, secrets: &[&str]) {
 
 async fn send(client: &Client) {
     let to = To::Channel("harbour".to_owned());
-    let (text, reply_to, after_request, request_id) = (TEXT.to_owned(), None, None, None);
-    client.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
+    client.send(&outgoing(to, TEXT)).await.unwrap();
 }
 
 /// Covers TLS from clients and QUIC between nodes.

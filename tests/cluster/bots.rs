@@ -8,6 +8,7 @@ use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD},
+    operator_cli::stdout_of,
     uploader::Uploader,
 };
 
@@ -126,9 +127,7 @@ fn restore_output(backup: &Path) -> String {
     let dir = tempfile::tempdir().unwrap();
     let mut restore = Command::new(PROGRAMS.node);
     restore.arg("restore").arg(backup).args(["--nodes", "127.0.0.1", "--dir"]);
-    let output = restore.arg(dir.path().join("team")).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    stdout_of(restore.arg(dir.path().join("team")))
 }
 
 #[tokio::test(flavor = "multi_thread")]

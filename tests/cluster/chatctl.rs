@@ -16,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    operator_cli::chatctl_of,
+    operator_cli::{chatctl_of, stdout_of},
 };
 
 use crate::PROGRAMS;
@@ -44,10 +44,7 @@ impl Profiles<'_> {
 
     /// Runs a command that must succeed and returns its stdout.
     pub(crate) fn stdout(&self, user: &str, arguments: &[&str]) -> String {
-        let output = self.run(user, arguments);
-        let error = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {error}");
-        String::from_utf8(output.stdout).unwrap()
+        stdout_of(&mut self.command(user, arguments))
     }
 
     /// Runs a command that must succeed with `-o json` and returns one object per line.

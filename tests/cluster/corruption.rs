@@ -4,7 +4,7 @@
 use std::{fs, os::unix::fs::FileExt as _, process::Command};
 
 use chat::limits::TEXT_BYTES_MAX;
-use chatctl::{Client, Outgoing};
+use chatctl::Client;
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
@@ -12,7 +12,7 @@ use tests::{
     delivery::full_history,
     operator_cli::send,
     uploader::random_bytes,
-    workload::{cluster_with_channel, general, under_load},
+    workload::{cluster_with_channel, general, outgoing, set_up_channel, under_load},
 };
 
 use crate::PROGRAMS;
@@ -25,13 +25,7 @@ const SCRUB_BYTES_PER_S: usize = SEGMENT_BYTES / 2;
 
 /// Sends enough messages to fill `count` segments on every node.
 async fn fill_segments(owner: &Client, count: usize) {
-    let message = Outgoing {
-        to: general(),
-        text: format!("rot {}", "x".repeat(TEXT_BYTES_MAX - 4)),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
+    let message = outgoing(general(), format!("rot {}", "x".repeat(TEXT_BYTES_MAX - 4)));
     for _ in 0..=count * (SEGMENT_BYTES / TEXT_BYTES_MAX) {
         owner.send(&message).await.unwrap();
     }
@@ -132,8 +126,7 @@ async fn corruption_on_a_running_node_is_found_and_repaired() {
         "[storage]\nsegment_bytes = {SEGMENT_BYTES}\nscrub_bytes_per_s = {SCRUB_BYTES_PER_S}"
     );
     let mut cluster = Cluster::start_with(PROGRAMS, 3, &settings).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     fill_segments(&owner, FULL_SEGMENTS).await;
     under_load(&mut cluster, &owner, "scrubbed", async |cluster, _| {
         // The scrub starts at the oldest segment, far from the corruption.

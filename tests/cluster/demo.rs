@@ -2,10 +2,10 @@
 
 use std::{fs, process::Command};
 
-use holdfast_client::{Client, HistoryQuery, Options, Outgoing};
+use holdfast_client::{Client, HistoryQuery, Options};
 use rustix::process::{Signal, kill_process};
 use tempfile::TempDir;
-use tests::cluster::WAIT_TIMEOUT;
+use tests::{cluster::WAIT_TIMEOUT, workload::outgoing};
 
 use crate::{
     PROGRAMS,
@@ -52,9 +52,7 @@ async fn a_lost_and_a_doubled_message_fail_the_demonstration_of_five_nodes() {
     let query = HistoryQuery { after: Some(0), ..HistoryQuery::default() };
     let history = alice.history(&to, query).await.unwrap().items;
     alice.delete(history.iter().find(|it| it.author == "alice").unwrap().id).await.unwrap();
-    let text = "alice 2".to_owned();
-    let again = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
-    alice.send(&again).await.unwrap();
+    alice.send(&outgoing(to, "alice 2")).await.unwrap();
     kill_process(demo.pid(), Signal::CONT).unwrap();
 
     assert!(demo.read_until("Killed node ").last().unwrap().contains(" and node "));

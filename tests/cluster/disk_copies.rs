@@ -7,12 +7,11 @@ use std::{
     time::Duration,
 };
 
-use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, eventually, free_ports},
     delivery::full_history,
     operator_cli::{status_where, summary},
-    workload::{cluster_with_channel, general},
+    workload::{cluster_with_channel, general, outgoing},
 };
 
 use crate::{PROGRAMS, membership::OwnerCli};
@@ -34,9 +33,7 @@ pub(crate) fn restore_snapshot(cluster: &Cluster, id: u64, snapshot: &Path) {
 
 async fn send_numbered(owner: &chatctl::Client, from: usize, to: usize) {
     for number in from..to {
-        let (to, text) = (general(), number.to_string());
-        let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
-        owner.send(&message).await.unwrap();
+        owner.send(&outgoing(general(), number.to_string())).await.unwrap();
     }
 }
 

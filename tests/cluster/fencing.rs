@@ -17,7 +17,7 @@ use tests::{
     api::ApiResponse,
     cluster::{Cluster, eventually},
     operator_cli::{Cli, send, status_where, summary},
-    workload::set_up_channel,
+    workload::{error_code, set_up_channel},
 };
 use tokio::time::sleep;
 
@@ -140,15 +140,11 @@ async fn a_failed_command_is_reported_until_a_drill_passes() {
 async fn a_drill_needs_permission_and_runs_once() {
     let trio = Fenced::start(3, Some(20_000)).await;
     trio.set_script(1, "echo $1 >> runs; until [ -e finish ]; do sleep 0.1; done; exit 1");
-    let code = |result: Result<_, _>| match result {
-        Err(chatctl::ClientError::Refused { code, .. }) => code,
-        other => panic!("{other:?}"),
-    };
     let member = trio.cluster.client(&[1]);
     member.register("bob", tests::cluster::PASSWORD, None).await.unwrap();
-    assert_eq!(code(member.start_fence_drill(2).await), "not_allowed");
-    assert_eq!(code(trio.client(1).start_fence_drill(1).await), "fence_self");
-    assert_eq!(code(trio.client(1).start_fence_drill(9).await), "not_member");
+    assert_eq!(error_code(member.start_fence_drill(2).await), "not_allowed");
+    assert_eq!(error_code(trio.client(1).start_fence_drill(1).await), "fence_self");
+    assert_eq!(error_code(trio.client(1).start_fence_drill(9).await), "not_member");
     assert!(
         Cli::logged_in(&trio.cluster, "owner")
             .expect(2, &["cluster", "fence", "2"])
@@ -161,7 +157,7 @@ async fn a_drill_needs_permission_and_runs_once() {
         let request = api.request_with("POST /v1/admin/cluster/nodes/2/fence", &json!(null), key);
         assert_eq!(ApiResponse::of(request).await.json(), json!({"by": 1, "drill": 1}));
     }
-    assert_eq!(code(trio.client(1).start_fence_drill(3).await), "fence_running");
+    assert_eq!(error_code(trio.client(1).start_fence_drill(3).await), "fence_running");
     fs::write(trio.file(1, "finish"), "").unwrap();
     status_where(&trio.client(3), "the result spreads", |status| {
         summary(status).contains("exit status 1")

@@ -12,10 +12,11 @@ use chatctl::Client;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
+    backups::signed_in,
+    cluster::{Cluster, eventually},
     operator_cli::chatctl_of,
     uploader::{Uploader, random_bytes},
-    workload::{await_progress, cluster_with_channel, under_load},
+    workload::{await_progress, cluster_with_channel, set_up_channel, under_load},
 };
 
 use crate::PROGRAMS;
@@ -29,8 +30,7 @@ const MANY_BYTES: usize = 3 << 20;
 
 async fn start(count: usize) -> (Cluster, Client, Uploader) {
     let cluster = Cluster::start_with(PROGRAMS, count, SETTINGS).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let uploader = uploader(&cluster, &cluster.ids(), &owner);
     (cluster, owner, uploader)
 }
@@ -251,8 +251,7 @@ async fn a_backup_includes_attachments_or_marks_them_as_missing() {
 
         let mut new = Cluster::restore(PROGRAMS, 2, &file);
         new.spawn_all().await;
-        let again = new.client(&new.ids());
-        again.login("owner", PASSWORD).await.unwrap();
+        let again = signed_in(&new, "owner").await;
         let reader = self::uploader(&new, &new.ids(), &again);
         let path = format!("/v1/messages/{}", message["id"].as_str().unwrap());
         let read =

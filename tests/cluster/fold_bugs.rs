@@ -8,9 +8,8 @@ use memchr::memmem;
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, FATAL_NAME, eventually},
-    delivery::full_history,
     operator_cli::{Cli, send},
-    workload::{cluster_with_channel, general, set_up_channel},
+    workload::{cluster_with_channel, set_up_channel, texts},
 };
 use wal::{Archive, Io, Log, Options, RealIo};
 
@@ -19,10 +18,6 @@ use crate::{
     recover::{recover, signed_in},
     secret_search::files_in,
 };
-
-async fn texts(client: &Client) -> Vec<String> {
-    full_history(client, &general()).await.into_iter().filter_map(|it| it.text).collect()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fatal_entry_is_named_and_recovery_goes_on_without_it() {
@@ -52,7 +47,7 @@ async fn a_fatal_entry_is_named_and_recovery_goes_on_without_it() {
     new.spawn_all().await;
     let owner = signed_in(&new, "owner").await;
     send(&owner, "after").await;
-    assert_eq!(texts(&owner).await, ["before", "after"]);
+    assert_eq!(texts(&owner, "#general").await, ["before", "after"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,7 +82,7 @@ async fn with_purged_log() -> (Cluster, Client, Vec<String>) {
         send(&owner, &format!("note {:x<16000}", "")).await;
     }
     eventually("the log is purged", async || cluster.log(1).contains("the log is purged")).await;
-    let texts = texts(&owner).await;
+    let texts = texts(&owner, "#general").await;
     assert_eq!(cluster.terminate(1).await, Some(0));
     (cluster, owner, texts)
 }
@@ -112,7 +107,7 @@ async fn the_older_checkpoint_stands_in_for_one_that_fails_validation() {
     assert!(code == Some(2) && printed.contains("121 messages"), "{printed}");
     cluster.spawn_all().await;
     assert!(cluster.log(1).contains("a checkpoint fails validation"), "{}", cluster.log(1));
-    assert!(texts(&owner).await == before, "all messages are there");
+    assert!(texts(&owner, "#general").await == before, "all messages are there");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -140,7 +135,7 @@ async fn an_unreadable_message_is_reported_in_its_place() {
     let (path, ts) = place.split_once('#').unwrap();
     let day: Vec<Value> = serde_json::from_reader(zip.by_name(path).unwrap()).unwrap();
     assert_eq!(day.iter().find(|it| it["ts"] == ts).unwrap()["text"], UNREADABLE_TEXT);
-    let after = texts(&owner).await;
+    let after = texts(&owner, "#general").await;
     assert!(
         (&*after[0], after.len(), after.last()) == (UNREADABLE_TEXT, before.len(), before.last())
     );

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use chatctl::{Client, ClusterStatus, Outgoing};
+use chatctl::{Client, ClusterStatus};
 use election::Index;
 use replication::{
     CheckpointHeader, Committed, EpochId, LINEAGE_LEVEL, Transfer, TransferStep, read_chunks,
@@ -18,11 +18,10 @@ use replication::{
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    delivery::full_history,
     operator_cli::status_where,
     purging::{SETTINGS, send_until_purged},
     uploader::{Uploader, random_bytes},
-    workload::{general, set_up_channel},
+    workload::{outgoing, set_up_channel, texts},
 };
 use wal::{Archive, Entry, EntryKind, Log, Options, RealIo, Store};
 
@@ -48,9 +47,7 @@ struct Forked {
 }
 
 async fn send(client: &Client, to: &str, text: &str) {
-    let (to, text) = (to.parse().unwrap(), text.to_owned());
-    let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
-    client.send(&message).await.unwrap();
+    client.send(&outgoing(to.parse().unwrap(), text)).await.unwrap();
 }
 
 async fn send_all(client: &Client, to: &str, prefix: &str) {
@@ -61,10 +58,6 @@ async fn send_all(client: &Client, to: &str, prefix: &str) {
 
 fn numbered(prefix: &str) -> Vec<String> {
     (0..MESSAGES).map(|number| format!("{prefix} {number}")).collect()
-}
-
-async fn public_texts(client: &Client) -> Vec<String> {
-    full_history(client, &general()).await.into_iter().filter_map(|message| message.text).collect()
 }
 
 fn node_command(cluster: &Cluster, id: u64, arguments: &[&str]) -> Output {
@@ -144,7 +137,7 @@ impl Forked {
         assert_eq!(self.cluster.wait_for_exit(self.returning).await, Some(4));
         let log = self.cluster.log(self.returning);
         assert!(log.contains("forked history") && log.contains("node salvage"), "{log}");
-        assert_eq!(public_texts(&self.owner).await, numbered("public"));
+        assert_eq!(texts(&self.owner, "#general").await, numbered("public"));
         status_where(&self.owner, "the fork is reported", |status| {
             forked_nodes(status) == [self.returning]
         })
@@ -221,7 +214,7 @@ async fn a_forked_node_stops_is_reported_is_salvaged_and_rejoins_empty() {
     cluster.spawn(returning);
     cluster.ready(returning).await;
     assert_eq!(
-        public_texts(&cluster.client_with(&[returning], owner.token())).await,
+        texts(&cluster.client_with(&[returning], owner.token()), "#general").await,
         numbered("public")
     );
     assert_eq!(forked_nodes(&cluster.converged(&owner).await), [0; 0]);
@@ -295,7 +288,7 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
     for (client, other, prefix) in [(&clients[0], two, "one"), (&clients[1], one, "two")] {
         status_where(client, "the fork is reported", |status| forked_nodes(status) == [other])
             .await;
-        assert_eq!(public_texts(client).await, numbered(prefix));
+        assert_eq!(texts(client, "#general").await, numbered(prefix));
     }
     assert_eq!(cluster.terminate(two).await, Some(0));
     cluster.spawn(two);

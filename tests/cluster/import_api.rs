@@ -8,14 +8,16 @@ use chat::{
     limits::{DAY_US, LEVEL_13},
     profiles::about::SetAbout,
 };
-use chatctl::{Client, ClientError, EventKind, Outgoing, SearchQuery, Target};
+use chatctl::{Client, ClientError, EventKind, SearchQuery, Target};
 use memchr::memmem;
 use serde_json::{Value, json};
 use tests::{
+    backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     oidc_provider::OidcProvider,
     operator_cli::{Cli, status_where},
+    workload::outgoing,
 };
 
 use crate::{PROGRAMS, secret_search::files_in};
@@ -95,8 +97,7 @@ fn history() -> Target {
 }
 
 async fn say(client: &Client, to: Target) -> Result<chatctl::Message, ClientError> {
-    let (text, reply_to, after_request, request_id) = ("a live note".into(), None, None, None);
-    client.send(&Outgoing { to, text, reply_to, after_request, request_id }).await
+    client.send(&outgoing(to, "a live note")).await
 }
 
 #[track_caller]
@@ -214,12 +215,6 @@ async fn claim(cluster: &Cluster, link: &str) -> Result<Client, ClientError> {
     client.reset_password(link, PASSWORD).await.map(|_| client)
 }
 
-async fn log_in(cluster: &Cluster, name: &str) -> Client {
-    let client = cluster.client(&cluster.ids());
-    client.login(name, PASSWORD).await.unwrap();
-    client
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_resumes_after_a_demotion_and_a_restore() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
@@ -254,7 +249,7 @@ async fn an_import_resumes_after_a_demotion_and_a_restore() {
     let mut cluster = Cluster::restore(PROGRAMS, 1, &backup);
     cluster.configure(&provider.config());
     cluster.spawn_all().await;
-    let owner = log_in(&cluster, "owner").await;
+    let owner = signed_in(&cluster, "owner").await;
     let import = Import::begin(&owner).await;
     assert_eq!(owner.import_status().await.unwrap().unwrap().next_step, Import::FIRST_MESSAGE + 20);
     import.send(&owner, &messages).await.unwrap();
@@ -266,7 +261,7 @@ async fn an_import_resumes_after_a_demotion_and_a_restore() {
     cluster.kill(1);
     let (mut cluster, _) = cluster.recover();
     cluster.spawn_all().await;
-    let recovered = full_history(&log_in(&cluster, "ada").await, &history()).await;
+    let recovered = full_history(&signed_in(&cluster, "ada").await, &history()).await;
     let content = |it: &chatctl::Message| (it.author.clone(), it.time.clone(), it.text.clone());
     assert!(recovered.iter().map(content).eq(expected.iter().map(content)));
 }

@@ -16,7 +16,7 @@ use tests::{
     cluster::{FEATURE_LEVEL_VAR, PASSWORD, eventually, free_ports},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     kill_on_exit,
-    operator_cli::{send, status_where},
+    operator_cli::{send, status_where, stdout_of},
     workload::general,
 };
 
@@ -147,12 +147,9 @@ impl Laptop {
             .args(["--config", "team/chatctl.toml"])
             .args(arguments.split(' '))
             .current_dir(self.home.path());
-        let output = command
-            .env("HOME", self.home.path())
-            .env("HOLDFAST_TOKEN", owner.token().unwrap())
-            .output()
-            .unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        stdout_of(
+            command.env("HOME", self.home.path()).env("HOLDFAST_TOKEN", owner.token().unwrap()),
+        );
     }
 }
 

@@ -6,7 +6,7 @@ use engine::backup::contents::Contents;
 use tests::{
     cluster::{Cluster, eventually},
     delivery::full_history,
-    operator_cli::{Cli, send, status_where},
+    operator_cli::{Cli, send, status_where, stdout_of},
     workload::{cluster_with_channel, general, set_up_channel},
 };
 
@@ -14,13 +14,7 @@ use crate::PROGRAMS;
 
 /// Runs `node` in the cluster's directory, and returns its output.
 pub(crate) fn node(cluster: &Cluster, arguments: &str) -> String {
-    let output = Command::new(PROGRAMS.node)
-        .args(arguments.split(' '))
-        .current_dir(cluster.dir())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    stdout_of(Command::new(PROGRAMS.node).args(arguments.split(' ')).current_dir(cluster.dir()))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,8 +22,7 @@ pub(crate) struct OwnerCli {
 impl OwnerCli {
     pub(crate) fn login(cluster: &Cluster) -> Self {
         let cli = Self { home: tempfile::tempdir().unwrap() };
-        let output = cli.run(cluster, &["login", "owner"]);
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        cli.stdout(cluster, &["login", "owner"]);
         cli
     }
 

@@ -6,10 +6,10 @@ use std::{
     fs,
 };
 
-use chatctl::Outgoing;
 use tests::{
     api::ApiResponse,
     cluster::{Cluster, eventually},
+    workload::outgoing,
 };
 
 use crate::PROGRAMS;
@@ -33,13 +33,7 @@ async fn metrics_are_valid_through_an_election_and_without_a_leader() {
     }
     let owner = cluster.owner().await;
     owner.create_channel("a-rare-channel", false, None).await.unwrap();
-    let message = Outgoing {
-        to: "#a-rare-channel".parse().unwrap(),
-        text: "a rare text".to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
+    let message = outgoing("#a-rare-channel".parse().unwrap(), "a rare text");
     for _ in 0..5 {
         owner.send(&message).await.unwrap();
     }

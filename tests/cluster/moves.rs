@@ -5,7 +5,7 @@ use std::fs;
 use tests::{
     cluster::{Cluster, eventually},
     delivery::full_history,
-    operator_cli::{Cli, chatctl_of, send, status_where},
+    operator_cli::{Cli, chatctl_of, send, status_where, stdout_of},
     workload::{cluster_with_channel, general, set_up_channel, under_load},
 };
 
@@ -21,8 +21,7 @@ async fn all_nodes_move_and_keep_their_data_and_sessions() {
         let (before, ids) = (send(&owner, "before").await, cluster.ids());
         let (home, old_url) = (tempfile::tempdir().unwrap(), cluster.url(1).to_owned());
         let chatctl = |cluster: &Cluster, arguments: &[&str]| {
-            let output = chatctl_of(home.path(), cluster, &ids).args(arguments).output().unwrap();
-            assert!(output.status.success(), "{output:?}");
+            stdout_of(chatctl_of(home.path(), cluster, &ids).args(arguments));
         };
         chatctl(&cluster, &["login", "owner"]);
         cluster.kill_all(&ids);

@@ -6,14 +6,14 @@ use std::{
     time::Duration,
 };
 
-use chatctl::{Client, Target};
+use chatctl::Client;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, WAIT_TIMEOUT, eventually},
-    delivery::full_history,
-    operator_cli::{chatctl_of, status_where},
+    operator_cli::{chatctl_of, status_where, stdout_of},
+    workload::{cluster_with_channel, texts},
 };
 
 use crate::PROGRAMS;
@@ -29,8 +29,7 @@ struct Sender<'a> {
 impl<'a> Sender<'a> {
     fn log_in(cluster: &'a Cluster) -> Self {
         let sender = Self { cluster, home: tempfile::tempdir().unwrap() };
-        let login = sender.command(&["login", "owner"]).output().unwrap();
-        assert!(login.status.success(), "{}", String::from_utf8_lossy(&login.stderr));
+        stdout_of(&mut sender.command(&["login", "owner"]));
         sender
     }
 
@@ -53,11 +52,6 @@ impl<'a> Sender<'a> {
 
 fn numbered(count: usize) -> Vec<String> {
     (0..count).map(|number| format!("line {number}")).collect()
-}
-
-async fn texts(client: &Client, of: &str) -> Vec<String> {
-    let history = full_history(client, &of.parse::<Target>().unwrap()).await;
-    history.into_iter().filter_map(|message| message.text).collect()
 }
 
 /// The printed message bodies, and the error if there was one.
@@ -228,9 +222,7 @@ async fn resumes_after_a_kill(sender: &Sender<'_>, owner: &Client, lines: &[Stri
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_lines_through_a_kill_arrive_exactly_once_in_order() {
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let leader = cluster.leader(&owner).await;
     let sender = Sender::log_in(&cluster);
     let lines = numbered(LINES);

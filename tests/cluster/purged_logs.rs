@@ -6,7 +6,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, eventually},
     corruption::verify,
@@ -14,6 +13,7 @@ use tests::{
     purging::{SETTINGS, check_same_history, long, send_until_purged, start},
     relay::Conditions,
     wan::Wan,
+    workload::outgoing,
 };
 use tokio::sync::mpsc;
 
@@ -112,11 +112,7 @@ fn file_containing(cluster: &Cluster, id: u64, needle: &[u8]) -> Option<PathBuf>
 async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
     send_until_purged(&owner, "before").await;
-    let send = async |text: &str| {
-        let (to, text, reply_to) = (long(), text.to_owned(), None);
-        let message = Outgoing { to, text, reply_to, after_request: None, request_id: None };
-        owner.send(&message).await.unwrap().id
-    };
+    let send = async |text: &str| owner.send(&outgoing(long(), text)).await.unwrap().id;
     let (deleted, edited, kept) =
         (send("DELETEDTEXT").await, send("EDITEDTEXT").await, send("KEPTTEXT").await);
     // Enough later messages that these reach the search index.

@@ -7,13 +7,13 @@ use std::{
     process::{Command, Stdio},
 };
 
-use chatctl::{Client, Message, Outgoing};
+use chatctl::{Client, Message};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
     operator_cli::status_where,
-    workload::{await_progress, general, set_up_channel},
+    workload::{await_progress, general, outgoing, set_up_channel},
 };
 
 use crate::PROGRAMS;
@@ -181,14 +181,7 @@ async fn recovery_from_a_corrupt_disk_keeps_everything_readable() {
     let owner = set_up_channel(&old).await;
     let text = |number: usize| format!("text {number} {}", "x".repeat(1000));
     for number in 0..TEXTS {
-        let message = Outgoing {
-            to: general(),
-            text: text(number),
-            reply_to: None,
-            after_request: None,
-            request_id: None,
-        };
-        owner.send(&message).await.unwrap();
+        owner.send(&outgoing(general(), text(number))).await.unwrap();
         // The messages up to here are enough for one checkpoint, and the rest too few for another.
         if number == 80 {
             eventually("there is a checkpoint", async || has_checkpoint(&old)).await;

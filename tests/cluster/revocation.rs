@@ -3,42 +3,21 @@
 use std::{fs, path::Path};
 
 use chat::limits::{LEVEL_6, LEVEL_7};
-use chatctl::{Client, ClientError, Outgoing, Target};
+use chatctl::{Client, Target};
 use serde_json::json;
 use tests::{
+    backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
-    operator_cli::{chatctl_of, status_where},
+    operator_cli::{Cli, status_where},
+    workload::{error_code, outgoing},
 };
 
 use crate::PROGRAMS;
 
 const SECRET: &str = "the text of a deleted channel";
 
-fn code<T: std::fmt::Debug>(result: Result<T, ClientError>) -> String {
-    let Err(ClientError::Refused { code, .. }) = result else { panic!("{result:?}") };
-    code
-}
-
-/// Runs `chatctl` as the owner and returns its exit code.
-fn chatctl(cluster: &Cluster, arguments: &[&str]) -> Option<i32> {
-    let home = tempfile::tempdir().unwrap();
-    let run = |arguments: &[&str]| {
-        let mut command = chatctl_of(home.path(), cluster, &cluster.ids());
-        command.args(arguments).output().unwrap().status.code()
-    };
-    assert_eq!(run(&["login", "owner"]), Some(0));
-    run(arguments)
-}
-
 async fn send_secret(client: &Client, channel: &str) {
-    let outgoing = Outgoing {
-        to: Target::Channel(channel.to_owned()),
-        text: SECRET.to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
-    client.send(&outgoing).await.unwrap();
+    client.send(&outgoing(Target::Channel(channel.to_owned()), SECRET)).await.unwrap();
 }
 
 /// Whether a file below `path` contains the secret. Files may disappear during the scan.
@@ -76,8 +55,8 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     cluster.ready(3).await;
     status_where(&owner, "the level has risen", |status| status.level == Some(LEVEL_7)).await;
     let reset = owner.open_reset("ann").await.unwrap();
-    assert_eq!(chatctl(&cluster, &["admin", "reset-password", "ann", "--revoke"]), Some(0));
-    assert_eq!(code(ann.reset_password(&reset.link, "another horse").await), "reset_unknown");
+    Cli::logged_in(&cluster, "owner").expect(0, &["admin", "reset-password", "ann", "--revoke"]);
+    assert_eq!(error_code(ann.reset_password(&reset.link, "another horse").await), "reset_unknown");
     assert!(contains_secret(&cluster.node_dir(1)));
 
     // The deletion is sent while the leader dies.
@@ -86,7 +65,7 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     deleted.unwrap();
     cluster.spawn(leader);
     cluster.ready(leader).await;
-    assert_eq!(chatctl(&cluster, &["admin", "settings", "--erase-within", "5s"]), Some(0));
+    Cli::logged_in(&cluster, "owner").expect(0, &["admin", "settings", "--erase-within", "5s"]);
     eventually("the texts are erased", async || {
         cluster.ids().into_iter().all(|id| !contains_secret(&cluster.node_dir(id)))
     })
@@ -95,19 +74,18 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
 
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");
-    assert_eq!(chatctl(&cluster, &["backup", backup.to_str().unwrap()]), Some(0));
+    Cli::logged_in(&cluster, "owner").expect(0, &["backup", backup.to_str().unwrap()]);
     drop(cluster);
     let mut restored = Cluster::restore(PROGRAMS, 1, &backup);
     restored.spawn_all().await;
-    let owner = restored.client(&restored.ids());
-    owner.login("owner", PASSWORD).await.unwrap();
+    let owner = signed_in(&restored, "owner").await;
     status_where(&owner, "the level has risen again", |status| status.level >= Some(LEVEL_7)).await;
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     let eve = restored.client(&restored.ids());
-    assert_eq!(code(eve.register("eve", PASSWORD, Some(&invite)).await), "invite_unknown");
+    assert_eq!(error_code(eve.register("eve", PASSWORD, Some(&invite)).await), "invite_unknown");
     for channel in ["abandoned", "ops"] {
         owner.create_channel(channel, false, None).await.unwrap();
     }
-    assert_eq!(chatctl(&restored, &["channel", "delete", "ops"]), Some(0));
-    assert_eq!(chatctl(&restored, &["channel", "delete", "ops"]), Some(1));
+    Cli::logged_in(&restored, "owner").expect(0, &["channel", "delete", "ops"]);
+    Cli::logged_in(&restored, "owner").expect(1, &["channel", "delete", "ops"]);
 }

@@ -13,11 +13,11 @@ use engine::seal::{Purpose, SEAL_KEY_FILE, SealKey};
 use serde_json::{Value, json};
 use tests::{
     api::text,
+    authenticator::totp_code_in,
     cluster::{Cluster, PASSWORD, eventually},
     oidc_provider::{CLIENT_SECRET, OidcProvider},
     push_service::{self, PushService},
 };
-use totp_rs::{Builder, Secret};
 use uuid::Uuid;
 
 use crate::{
@@ -56,9 +56,7 @@ struct PendingLogin {
 impl Factor {
     /// The code of the current time step, or of the next one. A node accepts each step once.
     fn code(&self, steps_ahead: u64) -> String {
-        let totp = Builder::new().with_secret(Secret::try_from_base32(&self.seed).unwrap());
-        let now_s = engine::clock::host_us() / chat::limits::SECOND_US;
-        totp.build_noncompliant().generate(now_s + 30 * steps_ahead).to_string()
+        totp_code_in(&self.seed, 30 * steps_ahead)
     }
 
     fn recovery_code(&mut self) -> String {

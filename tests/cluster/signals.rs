@@ -6,15 +6,15 @@ use std::{fs, process::Command};
 use tests::{
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    operator_cli::stdout_of,
+    workload::cluster_with_channel,
 };
 
 use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_leader_transfers_leadership_and_no_send_fails() {
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let general = "#general".parse().unwrap();
     let leader = cluster.leader(&owner).await;
     let others: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
@@ -54,12 +54,11 @@ async fn sighup_loads_renewed_certificates_and_ignores_invalid_ones() {
     cluster.ready(1).await;
 
     fs::write(dir.join("node.pem"), good).unwrap();
-    let renewed = Command::new(PROGRAMS.node)
-        .args(["certs", "renew", "--node", "1", "--dir"])
-        .arg(cluster.dir())
-        .output()
-        .unwrap();
-    assert!(renewed.status.success(), "{}", String::from_utf8_lossy(&renewed.stderr));
+    stdout_of(
+        Command::new(PROGRAMS.node)
+            .args(["certs", "renew", "--node", "1", "--dir"])
+            .arg(cluster.dir()),
+    );
     cluster.send_sighup(1);
     eventually("the reload is logged", async || log_contains("certificates reloaded")).await;
     cluster.ready(1).await;

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tests::{
     api::{Api, ApiResponse, outcome},
+    authenticator::totp_code,
     cluster::{Cluster, PASSWORD, eventually},
     oidc_provider::{CLIENT_SECRET, Health, LABEL, OidcProvider},
 };
-use totp_rs::{Builder, Secret};
 use uuid::Uuid;
 
 use crate::{PROGRAMS, secret_search::files_in};
@@ -107,9 +107,7 @@ impl Team {
     /// Sets up a second factor in a confirmed session, and returns the recovery codes.
     async fn enroll(&self, session: &str) -> Vec<Value> {
         let begun = self.call("POST /v1/me/totp", session, json!({})).await;
-        let secret = Secret::try_from_base32(begun["secret"].as_str().unwrap()).unwrap();
-        let totp = Builder::new().with_secret(secret).build_noncompliant();
-        let code = totp.generate(engine::clock::host_us() / 1_000_000).to_string();
+        let code = totp_code(begun["secret"].as_str().unwrap());
         let enrolled = self.call("PUT /v1/me/totp", session, json!({"code": code})).await;
         enrolled["recovery_codes"].as_array().unwrap().clone()
     }

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use chatctl::{Client, ClientError, HistoryQuery, Outgoing, Target};
+use chatctl::{Client, Target};
 use serde_json::json;
-use tests::cluster::{Cluster, PASSWORD, eventually};
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    workload::{error_code, outgoing, set_up_channel, texts},
+};
 
 use crate::PROGRAMS;
 
@@ -19,17 +22,6 @@ async fn register(cluster: &Cluster, node: u64, name: &str, link: &str) -> Clien
     client
 }
 
-fn code(error: ClientError) -> String {
-    let ClientError::Refused { code, .. } = error else { panic!("{error}") };
-    code
-}
-
-async fn texts(client: &Client, channel: &str) -> Vec<String> {
-    let channel = Target::Channel(channel.to_owned());
-    let page = client.history(&channel, HistoryQuery::default()).await.unwrap();
-    page.items.into_iter().filter_map(|message| message.text).collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
@@ -37,8 +29,7 @@ async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
         cluster.set_feature_level(id, if id == 3 { OLD_LEVEL } else { NEW_LEVEL });
     }
     cluster.spawn_all().await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     // Invites are rejected while a node does not support them.
     let early = owner.make_invite(None, None, &[]).await.unwrap_err();
     assert!(early.to_string().contains("not every node"), "{early}");
@@ -62,12 +53,12 @@ async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
     let ann = cluster.client_with(&cluster.ids(), ann.token());
     let bob = cluster.client_with(&cluster.ids(), bob.token());
     ann.change_user("bob", json!({"suspended": true})).await.unwrap();
-    assert_eq!(code(bob.me().await.unwrap_err()), "session_ended");
-    assert_eq!(code(bob.login("bob", PASSWORD).await.unwrap_err()), "account_suspended");
+    assert_eq!(error_code(bob.me().await), "session_ended");
+    assert_eq!(error_code(bob.login("bob", PASSWORD).await), "account_suspended");
     ann.change_user("bob", json!({"suspended": false})).await.unwrap();
     let reset = ann.open_reset("bob").await.unwrap();
     bob.reset_password(&reset.link, "another horse").await.unwrap();
-    assert_eq!(texts(&bob, "general").await, Vec::<String>::new());
+    assert_eq!(texts(&bob, "#general").await, Vec::<String>::new());
 
     for id in cluster.ids() {
         if !cluster.is_started(id) {
@@ -85,20 +76,13 @@ async fn retention_expires_messages_in_an_idle_channel_after_a_failover() {
     let owner = cluster.owner().await;
     owner.create_channel("random", false, None).await.unwrap();
     owner.change_channel("random", json!({"retention": 5})).await.unwrap();
-    let outgoing = Outgoing {
-        to: Target::Channel("random".to_owned()),
-        text: "soon gone".to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
-    owner.send(&outgoing).await.unwrap();
-    assert_eq!(texts(&owner, "random").await, ["soon gone"]);
+    owner.send(&outgoing(Target::Channel("random".to_owned()), "soon gone")).await.unwrap();
+    assert_eq!(texts(&owner, "#random").await, ["soon gone"]);
     let leader = cluster.leader(&owner).await;
     cluster.kill(leader);
     let owner = cluster.client_with(&cluster.ids(), owner.token());
     tokio::time::sleep(Duration::from_secs(5)).await;
-    eventually("the message expires", async || texts(&owner, "random").await.is_empty()).await;
+    eventually("the message expires", async || texts(&owner, "#random").await.is_empty()).await;
     cluster.spawn(leader);
     cluster.ready(leader).await;
     cluster.converged(&owner).await;

@@ -16,7 +16,7 @@ use rustix::{
 use tests::{
     cluster::{PASSWORD, eventually},
     delivery::full_history,
-    operator_cli::chatctl_of,
+    operator_cli::{chatctl_of, stdout_of},
     workload::{cluster_with_channel, general, to_general},
 };
 
@@ -202,8 +202,7 @@ async fn a_chat_follows_the_rules_of_the_web_client() {
     bob.join("general").await.unwrap();
     let root = bob.send(&to_general("a question")).await.unwrap().id;
     let run = |arguments: &[&str]| {
-        let output = chatctl_of(home.path(), &cluster, &[1]).args(arguments).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
+        stdout_of(chatctl_of(home.path(), &cluster, &[1]).args(arguments));
     };
     run(&["login", "owner"]);
     let chat = TerminalChat::start(&chatctl_of(home.path(), &cluster, &[1])).await;

@@ -18,6 +18,7 @@ use tests::{
     api::Api,
     cluster::{Cluster, PASSWORD, eventually},
     push_service::{self, PushService},
+    workload::{cluster_with_channel, outgoing, set_up_channel},
 };
 use tokio::net::TcpListener;
 use uuid::Uuid;
@@ -30,8 +31,8 @@ async fn core_responses_round_trip() {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, Some("talk")).await.unwrap();
     let general: Target = "#general".parse().unwrap();
-    let first = owner.send(&outgoing(&general, "one")).await.unwrap();
-    owner.send(&outgoing(&general, "two")).await.unwrap();
+    let first = owner.send(&outgoing(general.clone(), "one")).await.unwrap();
+    owner.send(&outgoing(general.clone(), "two")).await.unwrap();
     owner.delete(first.id).await.unwrap();
     let reader = Reader(cluster.api_as(&owner, 1));
     reader.reads::<Me>("/v1/me").await;
@@ -49,9 +50,7 @@ async fn core_responses_round_trip() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn team_responses_round_trip() {
-    let cluster = Cluster::start(PROGRAMS, 1).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     // The client library waits for the feature level; the plain requests below would not.
     owner.make_invite(None, None, &[]).await.unwrap();
     let reader = Reader(cluster.api_as(&owner, 1));
@@ -79,9 +78,7 @@ async fn team_responses_round_trip() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn file_thread_and_search_responses_round_trip() {
-    let cluster = Cluster::start(PROGRAMS, 1).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     owner.add_emoji("ship", frames::upload_image(&cluster, &owner).await).await.unwrap();
     let reader = Reader(cluster.api_as(&owner, 1));
     reader.lists::<TeamEmoji>("/v1/emoji").await;
@@ -94,10 +91,10 @@ async fn file_thread_and_search_responses_round_trip() {
     assert_eq!((file.width, file.height), (Some(2), Some(3)));
 
     let general: Target = "#general".parse().unwrap();
-    let first = owner.send_files(&outgoing(&general, "harbour"), &[file.id]).await.unwrap();
+    let first = owner.send_files(&outgoing(general.clone(), "harbour"), &[file.id]).await.unwrap();
     owner.react(first.id, "\u{1f44d}", true).await.unwrap();
     owner.pin(first.id, true).await.unwrap();
-    let reply = Outgoing { reply_to: Some(first.id), ..outgoing(&general, "@all look") };
+    let reply = Outgoing { reply_to: Some(first.id), ..outgoing(general.clone(), "@all look") };
     let reply = owner.send(&reply).await.unwrap();
     let began: Message = reader.reads(&format!("/v1/messages/{}", first.id)).await;
     assert_eq!((began.reactions.len(), began.replies, began.pinned), (1, 1, true));
@@ -107,7 +104,7 @@ async fn file_thread_and_search_responses_round_trip() {
     let bob = cluster.client(&[1]);
     bob.register("bob", PASSWORD, None).await.unwrap();
     bob.join("general").await.unwrap();
-    let quiet = Outgoing { reply_to: Some(first.id), ..outgoing(&general, "@owner look") };
+    let quiet = Outgoing { reply_to: Some(first.id), ..outgoing(general.clone(), "@owner look") };
     bob.send_thread_only(&quiet, &[]).await.unwrap();
     reader.lists::<Thread>("/v1/threads").await;
     reader.lists::<Mention>("/v1/mentions").await;
@@ -128,8 +125,7 @@ async fn bot_responses_round_trip() {
     let routes = Router::new().route("/", post(Json(alert.clone())));
     tokio::spawn(async { axum::serve(listener, routes).await });
     let cluster = Cluster::start_with(PROGRAMS, 1, "[outbound]\nallow = [\"127.0.0.1\"]").await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     owner.create_bot("ci", Some("Builds")).await.unwrap();
     let reader = Reader(cluster.api_as(&owner, 1));
 
@@ -144,7 +140,7 @@ async fn bot_responses_round_trip() {
 
     let webhook = json!({"url": url, "on": "all"});
     reader.writes::<SigningSecret>("PUT /v1/bots/ci/webhook", &webhook).await;
-    owner.send(&outgoing(&"#general".parse().unwrap(), "go")).await.unwrap();
+    owner.send(&outgoing("#general".parse().unwrap(), "go")).await.unwrap();
     let command = json!({"bot": "ci", "url": url, "description": "Checks"});
     reader.writes::<SigningSecret>("PUT /v1/commands/check", &command).await;
     let run = json!({"to": "#general", "text": "disk"});
@@ -183,11 +179,6 @@ async fn sign_in_and_push_responses_round_trip() {
     let code = json!({"code": totp_code(enrollment.secret.expose())});
     reader.writes::<RecoveryCodes>("PUT /v1/me/totp", &code).await;
     assert!(reader.reads::<AccountSecurity>("/v1/me/security").await.totp);
-}
-
-fn outgoing(to: &Target, text: &str) -> Outgoing {
-    let (to, text) = (to.clone(), text.to_owned());
-    Outgoing { to, text, reply_to: None, after_request: None, request_id: None }
 }
 
 /// Sends each request once, and round-trips the response.

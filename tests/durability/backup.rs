@@ -7,7 +7,7 @@ use tests::{
     backups::{SMALL, back_up, signed_in},
     cluster::Cluster,
     delivery::{BackgroundSender, full_history},
-    workload::{await_progress, general},
+    workload::{await_progress, cluster_with_channel, general},
 };
 
 use crate::PROGRAMS;
@@ -85,9 +85,7 @@ fn options(cluster: &Cluster) -> Options {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_backup_is_rejected_with_cause_and_offset() {
-    let cluster = Cluster::start(PROGRAMS, 1).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (cluster, _) = cluster_with_channel(PROGRAMS, 1).await;
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     back_up(&cluster, &file);

@@ -16,7 +16,7 @@ use tests::{
     corruption::{corrupt, segments, verify},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     operator_cli::status_where,
-    workload::{general, set_up_channel},
+    workload::{cluster_with_channel, general, outgoing, set_up_channel},
 };
 
 use crate::PROGRAMS;
@@ -39,14 +39,7 @@ fn summary(status: &ClusterStatus) -> &str {
 
 async fn send(client: &Client, text: &str) {
     let to = "#general".parse().unwrap();
-    let message = chatctl::Outgoing {
-        to,
-        text: text.to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
-    client.send(&message).await.unwrap();
+    client.send(&outgoing(to, text)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -54,8 +47,7 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     cluster.enable_lock_fencing();
     cluster.spawn_all().await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let healthy =
         status_where(&owner, "any loss is survived", |status| status.survives.len() == 3).await;
     assert_eq!(summary(&healthy), "survives the loss of any one of 1, 2 and 3");
@@ -134,9 +126,7 @@ impl TimedCli {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_the_survivor_is_killed_the_status_names_it() {
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let cli = TimedCli::new(&cluster);
     assert!(cli.run(&["register", "bob"]).0.status.success());
     assert!(cli.run(&["channel", "join", "general"]).0.status.success());

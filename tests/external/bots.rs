@@ -6,13 +6,14 @@ use std::{
     process::Stdio,
 };
 
-use chatctl::{Client, HistoryQuery, Message, Outgoing};
+use chatctl::{Client, HistoryQuery, Message};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, eventually},
     prerequisites::{program, python_module, require},
     uploader::Uploader,
+    workload::{cluster_with_channel, outgoing},
 };
 use tokio::process::{Child, Command};
 
@@ -87,9 +88,7 @@ impl Drop for Bot {
 }
 
 async fn send(sender: &Client, to: &str, text: &str) -> u64 {
-    let (to, text) = (to.parse().unwrap(), text.to_owned());
-    let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
-    sender.send(&message).await.unwrap().id
+    sender.send(&outgoing(to.parse().unwrap(), text)).await.unwrap().id
 }
 
 /// Sends messages of three words, and adds their ids to `sent`.
@@ -110,9 +109,7 @@ async fn history(reader: &Client, of: &str) -> Vec<Message> {
 async fn the_example_bots_reply_exactly_once() {
     require(program("setpriv", "util-linux"));
     require(python_module("websockets.sync.client"));
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     // The bots connect to the leader first.
     let leader = cluster.leader(&owner).await;
     let mut nodes = cluster.ids();

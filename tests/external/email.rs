@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
     authenticator::totp_code,
+    backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
     mailpit::Mailpit,
     operator_cli::{chatctl_of, send, status_where},
@@ -225,8 +226,7 @@ impl Team {
     }
 
     async fn reset_by_mail(&self) {
-        let carol = self.cluster.client(&self.cluster.ids());
-        carol.login("carol", PASSWORD).await.unwrap();
+        let carol = signed_in(&self.cluster, "carol").await;
         let enrollment = carol.begin_totp(Some(PASSWORD), None).await.unwrap();
         let codes =
             json!(carol.confirm_totp(&totp_code(enrollment.secret.expose())).await.unwrap());
@@ -261,8 +261,7 @@ impl Team {
                 .ends_with("notifications off\n")
         );
         assert_eq!(self.ok("dave", &["account", "email", "--remove"]), "no e-mail address\n");
-        let dave = self.cluster.client(&self.cluster.ids());
-        dave.login("dave", PASSWORD).await.unwrap();
+        let dave = signed_in(&self.cluster, "dave").await;
         assert_eq!(dave.preferences().await.unwrap()["utc-offset"], "0");
     }
 

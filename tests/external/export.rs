@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD},
     delivery::full_history,
+    operator_cli::stdout_of,
     prerequisites::{python_program, require},
 };
 
@@ -30,7 +31,7 @@ impl<'a> User<'a> {
         let invite = (name == "owner").then(|| cluster.owner_token());
         client.register(name, PASSWORD, invite.as_deref()).await.unwrap();
         let user = Self { cluster, dir, home: TempDir::new().unwrap(), client };
-        stdout(user.command(&["login", name]).env("HOLDFAST_PASSWORD", PASSWORD));
+        stdout_of(user.command(&["login", name]).env("HOLDFAST_PASSWORD", PASSWORD));
         user
     }
 
@@ -46,7 +47,7 @@ impl<'a> User<'a> {
 
     /// Runs `chatctl`, and returns its last line of output.
     fn run(&self, args: &[&str]) -> Value {
-        let output = stdout(&mut self.command(args));
+        let output = stdout_of(&mut self.command(args));
         output.lines().last().map_or(Value::Null, |line| serde_json::from_str(line).unwrap())
     }
 
@@ -93,13 +94,6 @@ impl<'a> User<'a> {
     }
 }
 
-fn stdout(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    let arguments: Vec<_> = command.get_args().collect();
-    assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 fn write_history(owner: &User<'_>, bob: &User<'_>, cat: &User<'_>) {
     let bytes: Vec<u8> = (0..100_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::write(owner.dir.join(FILE_NAME), bytes).unwrap();
@@ -135,7 +129,7 @@ fn render(viewer: &Path, dir: &Path, zip: &str) -> String {
     command
         .args(["--archive", zip, "--html-only", "--no-browser", "--output-dir"])
         .arg(dir.join("html"));
-    stdout(command.current_dir(dir).env("TMPDIR", dir));
+    stdout_of(command.current_dir(dir).env("TMPDIR", dir));
     let pages = ["channel", "group", "dm", "mpim"]
         .map(|kind| fs::read_dir(dir.join("html").join(kind)).unwrap());
     let pages = pages.into_iter().flatten().map(|page| page.unwrap().path().join("index.html"));

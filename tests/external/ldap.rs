@@ -13,6 +13,7 @@ use tests::{
     directory::{
         Directory, MANUAL, PERSON_PASSWORD, SERVICE_PASSWORD, openldap_person, samba_person,
     },
+    operator_cli::stdout_of,
 };
 use uuid::Uuid;
 
@@ -370,8 +371,7 @@ async fn openldap_with_a_version_1_certificate_gets_advice() {
         let script = "openssl req -new -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -keyout server.key -out request && \
                       { openssl req -x509v1 -in request -key server.key -config /dev/null -out server.pem || \
                       openssl x509 -req -in request -key server.key -out server.pem; } && cp server.pem ca.pem";
-        let output = Command::new("sh").args(["-c", script]).current_dir(dir).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
+        stdout_of(Command::new("sh").args(["-c", script]).current_dir(dir));
     })
     .await;
     let url = directory.ldaps.clone();

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
+    authenticator::totp_code_in,
     cluster::{Cluster, PASSWORD, eventually},
     mailpit::Mailpit,
     oidc_provider::{Health, OidcProvider},
     operator_cli::{chatctl_of, status_where},
 };
-use totp_rs::{Builder, Secret};
 
 use crate::PROGRAMS;
 
@@ -103,10 +103,7 @@ impl Team {
     }
 
     fn code(&self, user: &str) -> String {
-        let totp = Builder::new().with_secret(Secret::try_from_base32(&self.seeds[user]).unwrap());
-        totp.build_noncompliant()
-            .generate(engine::clock::host_us() / 1_000_000 + self.day * DAY_S)
-            .to_string()
+        totp_code_in(&self.seeds[user], self.day * DAY_S)
     }
 
     async fn enroll(&mut self, user: &'static str, credentials: Value) {

@@ -8,7 +8,7 @@ use tests::{
     cluster::{Cluster, PASSWORD},
     delivery::{BackgroundSender, full_history},
     prerequisites,
-    workload::{general, to_general},
+    workload::{general, set_up_channel, to_general},
 };
 
 use crate::PROGRAMS;
@@ -34,8 +34,7 @@ async fn a_copy_that_overlaps_backups_restores() {
     // The manual requires a copy to end within `keep` - 1 intervals.
     let schedule = incremental_schedule(dir).replace("keep = 2", "keep = 30");
     let cluster = Cluster::start_with(PROGRAMS, 1, &schedule).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let mut history = Vec::new();
     for _ in 0..2 {
         let writer = BackgroundSender::start(owner.clone(), general(), &"x".repeat(2_000));

@@ -2,7 +2,10 @@
 
 use std::process::Command;
 
-use tests::prerequisites::{python_module, require};
+use tests::{
+    operator_cli::stdout_of,
+    prerequisites::{python_module, require},
+};
 
 const SCRIPT: &str = r##"
 import json, jsonschema
@@ -25,6 +28,5 @@ for name, good, bad in [
 #[test]
 fn the_schemas_refuse_repeated_users_empty_triggers_and_empty_settings() {
     require(python_module("jsonschema"));
-    let output = Command::new("python3").args(["-c", SCRIPT]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    stdout_of(Command::new("python3").args(["-c", SCRIPT]));
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tests::{
     api::{Api, outcome},
     cluster::{Cluster, PASSWORD},
+    operator_cli::stdout_of,
     prerequisites::{program, require},
 };
 use uuid::Uuid;
@@ -29,12 +30,6 @@ async fn log_in(api: &Api, name: &str, code: Option<&str>) -> Value {
     api.call("POST /v1/login", json!({"name": name, "password": PASSWORD, "code": code})).await
 }
 
-fn output(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 /// An authenticator app and the recovery codes that go with it.
 struct Factor {
     secret: String,
@@ -50,7 +45,7 @@ impl Factor {
 
     fn oathtool(&self, option: &str) -> String {
         let arguments = ["--totp", "--base32", option, &self.secret];
-        output(Command::new("oathtool").args(arguments)).trim().to_owned()
+        stdout_of(Command::new("oathtool").args(arguments)).trim().to_owned()
     }
 
     /// An unused code. A node accepts the next step too, so two are available without waiting.
@@ -264,7 +259,7 @@ impl Team {
     async fn an_operator_rescues_the_owner(&mut self, mut lost: Factor) -> Factor {
         let config = self.cluster.node_dir(self.leader % 3 + 1).join("node.toml");
         let arguments = ["second-factor", "rescue", "@Owner", "--config"];
-        let printed = output(Command::new(PROGRAMS.node).args(arguments).arg(config));
+        let printed = stdout_of(Command::new(PROGRAMS.node).args(arguments).arg(config));
         let code = printed.lines().find_map(|line| line.strip_prefix("  ")).unwrap();
         self.add_secret(code);
         let node = self.nodes[1].clone();
@@ -299,7 +294,7 @@ impl Team {
         let restore = |flag: &str| {
             let dir = tempfile::tempdir().unwrap();
             let arguments = ["restore", flag, "--nodes", "127.0.0.1", "--dir"];
-            output(
+            stdout_of(
                 Command::new(PROGRAMS.node)
                     .args(arguments)
                     .arg(dir.path().join("team"))

@@ -14,15 +14,14 @@ use tests::{
     nginx::Nginx,
     prerequisites::{program, require},
     uploader::{Uploader, random_bytes},
+    workload::cluster_with_channel,
 };
 use uuid::Uuid;
 
 use crate::PROGRAMS;
 
 async fn start() -> (Cluster, Client, Uploader) {
-    let cluster = Cluster::start(PROGRAMS, 1).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
     (cluster, owner, uploader)
 }

@@ -13,6 +13,7 @@ use tests::{
     cluster::{Cluster, eventually, free_ports},
     delivery::full_history,
     kill_on_exit,
+    operator_cli::stdout_of,
     prerequisites::{program, python_module, require},
 };
 
@@ -114,10 +115,7 @@ async fn check_alertmanager(cluster: &mut Cluster, owner: &Client, hook: &Hook, 
 
 /// Runs a program, which must succeed, without a proxy.
 fn stdout(command: &mut Command) -> String {
-    let output = command.env_remove("HTTPS_PROXY").env_remove("https_proxy").env("no_proxy", "*");
-    let output = output.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    stdout_of(command.env_remove("HTTPS_PROXY").env_remove("https_proxy").env("no_proxy", "*"))
 }
 
 /// An incoming webhook with a channel of its own.

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use serde_json::json;
 use tests::{
-    cluster::{Cluster, Programs},
+    cluster::Programs,
     failover::{FailoverTest, Wait},
+    workload::cluster_with_channel,
 };
 use tokio::{sync::Mutex, task::JoinSet};
 
@@ -82,9 +83,7 @@ async fn five_nodes_serve_soon_after_any_two_were_killed_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_internally_retried_send_without_a_key_returns_201() {
     let _turn = TURN.lock().await;
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let leader = cluster.leader(&owner).await;
     let follower = cluster.ids().into_iter().find(|id| *id != leader).unwrap();
     let api = cluster.api_as(&owner, follower);

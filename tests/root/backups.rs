@@ -8,7 +8,7 @@ use tests::{
     delivery::BackgroundSender,
     operator_cli::chatctl_of,
     small_disk::SmallDisk,
-    workload::general,
+    workload::{general, set_up_channel},
 };
 
 use crate::PROGRAMS;
@@ -29,8 +29,7 @@ async fn backups_stop_before_quotas_start_and_resume() {
     let storage = format!("[storage]\nsegment_bytes = {MB}\nreserve_bytes = {}\n", 13 * MB);
     cluster.configure(&(storage + &schedule(&dir)));
     cluster.spawn_all().await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     await_backups(&dir, 1, 1).await;
 
     disk.fill_up_to(FLOOR - 4 * MB);

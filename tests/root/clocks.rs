@@ -8,7 +8,7 @@ use chatctl::{Client, ClientError, ClusterStatus, Message, Outgoing};
 use jiff::Timestamp;
 use tests::{
     cluster::{Cluster, eventually},
-    operator_cli::chatctl_of,
+    operator_cli::{chatctl_of, stdout_of},
     workload::{general, set_up_channel},
 };
 use tokio::time::{Instant, sleep};
@@ -92,11 +92,8 @@ async fn after_a_wrong_first_start_correct_clocks_work_and_frozen_timestamps_are
 }
 
 fn assert_doctor_blames_no_clock(cluster: &Cluster) {
-    let run = |arguments: &[&str]| {
-        let output = chatctl_of(&cluster.dir(), cluster, &[1]).args(arguments).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
-    };
+    let run =
+        |arguments: &[&str]| stdout_of(chatctl_of(&cluster.dir(), cluster, &[1]).args(arguments));
     run(&["login", "owner"]);
     let report = run(&["doctor"]);
     let has = |verdict: &str, check: &str| {

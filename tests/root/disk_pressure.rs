@@ -2,11 +2,12 @@
 
 use std::{fs, time::Duration};
 
-use chatctl::{Client, ClientError, Outgoing, Target};
+use chatctl::{Client, ClientError, Target};
 use futures_util::{StreamExt as _, future::join_all, stream};
 use reqwest::StatusCode;
 use serde_json::json;
 use tests::{
+    backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where},
@@ -14,7 +15,7 @@ use tests::{
     small_disk::SmallDisk,
     uploader::{Uploader, random_bytes},
     wan::Wan,
-    workload::{general, set_up_channel},
+    workload::{general, outgoing, set_up_channel},
 };
 use tokio::time::timeout;
 
@@ -39,10 +40,7 @@ async fn start_on_disks(bytes: u64) -> (Cluster, Vec<SmallDisk>, Client) {
 
 async fn try_send(client: &Client, to: &str, text: String) -> Result<(), ClientError> {
     let to: Target = to.parse().unwrap();
-    client
-        .send(&Outgoing { to, text, reply_to: None, after_request: None, request_id: None })
-        .await
-        .map(drop)
+    client.send(&outgoing(to, text)).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,8 +102,7 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
     })
     .await;
 
-    let owner = cluster.client(&cluster.ids());
-    owner.login("owner", PASSWORD).await.unwrap();
+    let owner = signed_in(&cluster, "owner").await;
     let body = json!({"to": "#general", "text": "refused"});
     let refused = cluster.api_as(&owner, 1).send_once("POST /v1/messages", body).await;
     assert!(refused.text().contains("disk_full"));

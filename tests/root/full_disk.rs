@@ -5,7 +5,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use chatctl::{ClusterStatus, Outgoing};
+use chatctl::ClusterStatus;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
 use tests::{
@@ -15,7 +15,7 @@ use tests::{
     operator_cli::{Cli, send, status_where},
     small_disk::SmallDisk,
     uploader::{Uploader, random_bytes},
-    workload::{general, set_up_channel, to_general, under_load},
+    workload::{general, outgoing, set_up_channel, to_general, under_load},
 };
 use tokio::time::{Instant, timeout};
 
@@ -37,8 +37,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     for id in cluster.ids() {
         cluster.ready(id).await;
     }
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let send = async |id: u64, text: &str| {
         let body = json!({"to": "#general", "text": text});
         cluster.api_as(&owner, id).send_once("POST /v1/messages", body).await
@@ -213,8 +212,7 @@ async fn followers_with_full_disks_block_writes_and_lose_none() {
     for id in cluster.ids() {
         cluster.ready(id).await;
     }
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     under_load(&mut cluster, &owner, "short", async |cluster, writers| {
         let leader = cluster.leader(&owner).await;
         let followers = (1..).zip(&disks).filter(|(id, _)| *id != leader);
@@ -242,14 +240,11 @@ async fn a_follower_with_a_full_disk_fails_reads_quickly() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     keep_data_on(&disk, &cluster.node_dir(1), 1);
     cluster.spawn_all().await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     disk.fill_up_to(RESERVE_BYTES / 4);
     let others = cluster.client_with(&[2, 3], owner.token());
     eventually("the lagging node rejects reads", async || {
-        let (to, text) = (general(), "onward".to_owned());
-        let (reply_to, after_request, request_id) = (None, None, None);
-        others.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
+        others.send(&outgoing(general(), "onward")).await.unwrap();
         let requested_at = Instant::now();
         let read = cluster.api_as(&owner, 1).request("GET /v1/conversations").send();
         let status = read.await.expect("the node responds before the client times out").status();
@@ -296,14 +291,8 @@ async fn a_leader_with_a_full_disk_transfers_leadership() {
     let disk = SmallDisk::mount(DISK_BYTES);
     let mut cluster = Cluster::init(PROGRAMS, 3);
     keep_data_on(&disk, &cluster.node_dir(1), 1);
-    for id in cluster.ids() {
-        cluster.spawn(id);
-    }
-    for id in cluster.ids() {
-        cluster.ready(id).await;
-    }
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
     while cluster.leader(&owner).await != 1 {
         let leader = cluster.leader(&owner).await;
         assert_eq!(cluster.terminate(leader).await, Some(0));
@@ -316,14 +305,7 @@ async fn a_leader_with_a_full_disk_transfers_leadership() {
     eventually("a node with free space is the leader", async || cluster.leader(&others).await != 1)
         .await;
     let client = cluster.client_with(&[1], owner.token());
-    let message = Outgoing {
-        to: general(),
-        text: "through the node with the full disk".to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
-    client.send(&message).await.unwrap();
+    client.send(&outgoing(general(), "through the node with the full disk")).await.unwrap();
 }
 
 /// Checkpoints that fail on a full disk are not fatal, and resume once there is space.
@@ -340,8 +322,7 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     fs::write(&file, text.split("[storage]").next().unwrap().to_owned() + storage).unwrap();
     cluster.spawn(1);
     cluster.ready(1).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     // A spare that cannot be finished is removed, which would make room for the checkpoints.
     eventually("the spare segments are ready", async || {
         let metrics = cluster.api_as(&owner, 1).send_once("GET /metrics", Value::Null).await;
@@ -352,13 +333,7 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     disk.fill_up_to(0);
     let out_of_space = "no disk space for checkpoints";
     eventually("a checkpoint fails for lack of space", async || {
-        let message = Outgoing {
-            to: general(),
-            text: "x".repeat(8_000),
-            reply_to: None,
-            after_request: None,
-            request_id: None,
-        };
+        let message = outgoing(general(), "x".repeat(8_000));
         accepted += usize::from(owner.send(&message).await.is_ok());
         cluster.log(1).contains(out_of_space)
     })

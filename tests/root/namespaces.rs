@@ -20,6 +20,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{PASSWORD, eventually},
+    operator_cli::stdout_of,
     prerequisites::{Missing, program, require},
 };
 
@@ -87,12 +88,11 @@ async fn five_hosts_are_partitioned_and_healed() {
 
 async fn start_hosts(network: &Network, dir: &TempDir) -> Vec<Host> {
     let addresses: Vec<String> = (1..=HOSTS).map(|number| format!("10.77.0.{number}")).collect();
-    let init = Command::new(PROGRAMS.node)
-        .args(["init", "--name", "team", "--nodes", &addresses.join(","), "--dir"])
-        .arg(dir.path().join("team"))
-        .output()
-        .unwrap();
-    assert!(init.status.success(), "{}", String::from_utf8_lossy(&init.stderr));
+    stdout_of(
+        Command::new(PROGRAMS.node)
+            .args(["init", "--name", "team", "--nodes", &addresses.join(","), "--dir"])
+            .arg(dir.path().join("team")),
+    );
     let mut hosts: Vec<Host> = (1..=HOSTS)
         .map(|number| Host {
             network: network.name.clone(),

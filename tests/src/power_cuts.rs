@@ -15,12 +15,12 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use holdfast_client::{Client, Outgoing, Target};
+use holdfast_client::{Client, Target};
 use serde_json::json;
 use tokio::time::sleep;
 
 use self::{disk::Trigger, machine::Machine};
-use crate::{cluster::Programs, delivery::full_history, sim::rng::Rng};
+use crate::{cluster::Programs, delivery::full_history, sim::rng::Rng, workload::outgoing};
 
 /// With this environment variable, the test build of the node treats every load as a burst.
 pub const ALLOCATED_VAR: &str = "HOLDFAST_TEST_ALLOCATED";
@@ -152,8 +152,7 @@ impl Chat {
             let text =
                 format!("{number} {}.", "x".repeat(Rng::new(number).slot(PADDING_BYTES_MAX)));
             let (to, expected) = (self.channel.clone(), vec![Some(text.clone())]);
-            let message =
-                Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
+            let message = outgoing(to, text);
             let sent = client.send(&message).await.unwrap();
             let earlier = self.acknowledged.borrow_mut().insert(sent.seq, expected);
             assert_eq!(earlier, None, "position {} was acknowledged twice", sent.seq);

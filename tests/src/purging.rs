@@ -3,11 +3,12 @@
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use chat::limits::TEXT_BYTES_MAX;
-use chatctl::{Client, Outgoing, Target};
+use chatctl::{Client, Target};
 
 use crate::{
     cluster::{Cluster, Programs},
     delivery::full_history,
+    workload::outgoing,
 };
 
 /// A checkpoint after every few large messages, and small files.
@@ -34,8 +35,7 @@ pub fn long() -> Target {
 pub async fn send_until_purged(owner: &Client, name: &str) {
     for number in 0..LARGE_MESSAGES {
         let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
-        let (to, reply_to, after_request, request_id) = (long(), None, None, None);
-        owner.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
+        owner.send(&outgoing(long(), text)).await.unwrap();
     }
 }
 

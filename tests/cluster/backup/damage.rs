@@ -12,7 +12,7 @@ use tests::{
     delivery::full_history,
     operator_cli::{Cli, send},
     uploader::{Uploader, random_bytes},
-    workload::{cluster_with_channel, general},
+    workload::{cluster_with_channel, general, texts},
 };
 
 use crate::PROGRAMS;
@@ -58,10 +58,6 @@ async fn rot(cluster: &mut Cluster) {
     cluster.ready(1).await;
 }
 
-async fn texts(client: &Client) -> Vec<String> {
-    full_history(client, &general()).await.into_iter().filter_map(|it| it.text).collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_saves_and_erases_everything_else() {
     let (mut cluster, owner, cli, [text, file, secret]) = archived_team(1).await;
@@ -78,7 +74,7 @@ async fn a_single_node_saves_and_erases_everything_else() {
     assert_eq!(fs::read(path("backup")).unwrap(), b"the last complete one");
     let mut new = Cluster::restore(PROGRAMS, 1, path("backup.incomplete").as_ref());
     new.spawn_all().await;
-    let restored = texts(&signed_in(&new, "owner").await).await;
+    let restored = texts(&signed_in(&new, "owner").await, "#general").await;
     assert!(
         restored[0].contains("is lost") && restored[1..] == ["attached", SECRET],
         "{restored:?}"

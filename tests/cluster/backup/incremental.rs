@@ -11,7 +11,7 @@ use tests::{
     backups::{SMALL, await_backups, await_status, backups, incremental_schedule, signed_in},
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
-    workload::{general, to_general},
+    workload::{general, set_up_channel, to_general},
 };
 
 use super::scheduled::chatctl;
@@ -31,8 +31,7 @@ async fn restore_points_survive_crashes_and_restore_every_message() {
     let shared = tempfile::tempdir().unwrap();
     let dir = shared.path();
     let mut cluster = Cluster::start_with(PROGRAMS, 1, &(incremental_schedule(dir) + SMALL)).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let writer = BackgroundSender::start(owner.clone(), general(), &"x".repeat(2_000));
     for _ in 0..3 {
         writer.wait_for_acks(40).await;
@@ -61,8 +60,7 @@ async fn a_lost_piece_is_written_again_or_its_restore_point_is_named() {
     let dir = shared.path();
     let schedule = incremental_schedule(dir).replace("keep = 2", "keep = 1000");
     let cluster = Cluster::start_with(PROGRAMS, 1, &schedule).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
+    let owner = set_up_channel(&cluster).await;
     let message = owner.send(&to_general("hello")).await.unwrap();
     await_backups(dir, 1, 2).await;
     let kept = dir.join("kept.point");

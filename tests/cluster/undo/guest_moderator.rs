@@ -73,11 +73,8 @@ async fn a_held_cluster_refuses_a_new_undo_until_the_release_but_no_retry() {
     let (cluster, owner, cli) = held_cluster().await;
     let id = delete_bobs_channel(&cluster, &cli).await;
     let error_code = async |node, key, body: Value| {
-        let request = cluster.api_as(&owner, node).request_with(
-            &format!("POST /v1/undo/{id}"),
-            &body,
-            Some(key),
-        );
+        let (api, line) = (cluster.api_as(&owner, node), format!("POST /v1/undo/{id}"));
+        let request = api.request_with(&line, &body, Some(key));
         ApiResponse::of(request).await.json()["error"]["code"].take()
     };
     let (old, new) = (owner.request_id(), owner.request_id());

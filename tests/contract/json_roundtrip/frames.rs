@@ -37,10 +37,10 @@ async fn every_frame_round_trips() {
     bob.register("bob", PASSWORD, None).await.unwrap();
     bob.create_channel("random", false, Some("talk")).await.unwrap();
     bob.join("general").await.unwrap();
-    let sent = bob.send(&outgoing(&general, "one")).await.unwrap();
+    let sent = bob.send(&outgoing(general.clone(), "one")).await.unwrap();
     bob.edit(sent.id, "two").await.unwrap();
     bob.delete(sent.id).await.unwrap();
-    let other = bob.send(&outgoing(&general, "three")).await.unwrap();
+    let other = bob.send(&outgoing(general.clone(), "three")).await.unwrap();
     owner.react(other.id, "\u{1f44d}", true).await.unwrap();
     owner.pin(other.id, true).await.unwrap();
     owner.save(other.id, true).await.unwrap();
@@ -48,7 +48,7 @@ async fn every_frame_round_trips() {
     owner.follow_thread(other.id, true).await.unwrap();
     owner.mark_all_read().await.unwrap();
     let direct: Target = "@bob".parse().unwrap();
-    owner.send(&outgoing(&direct, "four")).await.unwrap();
+    owner.send(&outgoing(direct.clone(), "four")).await.unwrap();
     owner.set_closed(&direct, true).await.unwrap();
     let later = Timestamp::now() + SignedDuration::from_hours(1);
     owner.remind("lunch", &later.to_string(), None).await.unwrap();
@@ -85,7 +85,7 @@ async fn post_link(owner: &Client, to: &Target, subscriber: &mut Subscriber) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     owner.change_team_settings(json!({"link_previews": "public"})).await.unwrap();
     owner
-        .send(&outgoing(to, &format!("http://{}/", listener.local_addr().unwrap())))
+        .send(&outgoing(to.clone(), format!("http://{}/", listener.local_addr().unwrap())))
         .await
         .unwrap();
     subscriber.read_until("message").await;

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
     cluster::PASSWORD,
+    operator_cli::stdout_of,
     prerequisites::{Missing, program},
 };
 
@@ -59,10 +60,7 @@ pub(super) fn output(command: &mut Command) -> (Option<i32>, String) {
 
 /// Runs a command that must succeed, and returns its stdout.
 pub(super) fn succeed(command: &mut Command) -> String {
-    let output = command.stdin(Stdio::null()).output().unwrap();
-    let (stdout, stderr) = (String::from_utf8(output.stdout).unwrap(), output.stderr);
-    assert!(output.status.success(), "{command:?}: {stdout}{}", String::from_utf8_lossy(&stderr));
-    stdout
+    stdout_of(command.stdin(Stdio::null()))
 }
 
 fn ip(arguments: &str) {

@@ -29,6 +29,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 pub use self::{hosts::Host, ports::free_ports};
+use crate::operator_cli::stdout_of;
 
 /// A condition that is not met within this time fails the test.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -112,14 +113,12 @@ impl Cluster {
     #[must_use]
     pub fn unpack(programs: Programs, archive: &Path, client: &str) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
-        let run = |command: &mut Command| {
-            let output = command.output().expect("the program runs");
-            assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        };
-        run(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()));
-        run(Command::new(programs.node)
-            .args(["certs", "renew", "--dir"])
-            .arg(dir.path().join("team")));
+        stdout_of(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()));
+        stdout_of(
+            Command::new(programs.node)
+                .args(["certs", "renew", "--dir"])
+                .arg(dir.path().join("team")),
+        );
         let node = NodeProcess { client: client.to_owned(), ..NodeProcess::default() };
         Self { programs, dir, nodes: vec![node], public: None }
     }
@@ -207,12 +206,11 @@ impl Cluster {
     pub fn create_node(&mut self) -> (u64, String) {
         let port = free_ports(1)[0];
         let (id, peer) = (self.nodes.len() as u64 + 1, format!("127.0.0.1:{port}"));
-        let output = Command::new(self.programs.node)
-            .args(["certs", "issue", "--node", &id.to_string(), &peer, "--dir"])
-            .arg(self.dir())
-            .output()
-            .expect("`node certs issue` runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        stdout_of(
+            Command::new(self.programs.node)
+                .args(["certs", "issue", "--node", &id.to_string(), &peer, "--dir"])
+                .arg(self.dir()),
+        );
         let client = format!("https://127.0.0.1:{}", port + 1);
         self.nodes.push(NodeProcess { client, ..NodeProcess::default() });
         (id, peer)
@@ -493,13 +491,12 @@ pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
 }
 
 fn generate_node_dirs(programs: Programs, command: &[&str], hosts: &[String], dir: &TempDir) {
-    let output = Command::new(programs.node)
-        .args(command)
-        .args(["--nodes", &hosts.join(","), "--dir"])
-        .arg(dir.path().join("team"))
-        .output()
-        .expect("the node's program runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    stdout_of(
+        Command::new(programs.node)
+            .args(command)
+            .args(["--nodes", &hosts.join(","), "--dir"])
+            .arg(dir.path().join("team")),
+    );
 }
 
 /// An HTTP client that trusts one certificate authority.

@@ -5,12 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use holdfast_client::{Client, ClientError, HistoryQuery, Message, Outgoing, Target};
+use holdfast_client::{Client, ClientError, HistoryQuery, Message, Target};
 use tokio::{
     sync::watch,
     task::JoinHandle,
     time::{MissedTickBehavior, interval},
 };
+
+use crate::workload::outgoing;
 
 /// The messages that one sender sent, in order.
 #[derive(Clone, Debug, Default)]
@@ -145,13 +147,7 @@ async fn send_loop(
     });
     for number in 0_u64.. {
         let text = format!("{:.<1$}", format!("{name} {number}"), pace.bytes);
-        let outgoing = Outgoing {
-            to: to.clone(),
-            text,
-            reply_to: None,
-            after_request: None,
-            request_id: None,
-        };
+        let outgoing = outgoing(to.clone(), text);
         let sent = Instant::now();
         match client.send(&outgoing).await {
             Ok(message) => {

@@ -4,12 +4,13 @@
 
 use std::time::{Duration, Instant};
 
-use holdfast_client::{Client, Message, Outgoing, Target};
+use holdfast_client::{Client, Message, Target};
 use tokio::task::JoinSet;
 
 use crate::{
     cluster::{Cluster, Programs, eventually},
     delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
+    workload::outgoing,
 };
 
 /// The wait of one node's client.
@@ -193,6 +194,5 @@ async fn send(
     to: &Target,
     text: String,
 ) -> Result<Message, holdfast_client::ClientError> {
-    let to = to.clone();
-    client.send(&Outgoing { to, text, reply_to: None, after_request: None, request_id: None }).await
+    client.send(&outgoing(to.clone(), text)).await
 }

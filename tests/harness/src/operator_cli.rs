@@ -7,12 +7,12 @@ use std::{
     process::{Command, Stdio},
 };
 
-use holdfast_client::{Client, ClusterStatus, Message, Outgoing};
+use holdfast_client::{Client, ClusterStatus, Message};
 use tempfile::TempDir;
 
 use crate::{
     cluster::{Cluster, PASSWORD, eventually},
-    workload::general,
+    workload::to_general,
 };
 
 /// `chatctl` with a home directory of its own and the endpoints of all nodes.
@@ -86,13 +86,7 @@ pub fn summary(status: &ClusterStatus) -> &str {
 
 /// Sends a message to `#general`, and retries through a failover.
 pub async fn send(client: &Client, text: &str) -> Message {
-    let outgoing = Outgoing {
-        to: general(),
-        text: text.to_owned(),
-        reply_to: None,
-        after_request: None,
-        request_id: None,
-    };
+    let outgoing = to_general(text);
     let mut sent = None;
     eventually("a message is accepted", async || {
         sent = client.send(&outgoing).await.ok();
@@ -109,4 +103,14 @@ pub fn chatctl_of(home: &Path, cluster: &Cluster, ids: &[u64]) -> Command {
     command.arg("--ca").arg(cluster.ca());
     command.args(ids.iter().flat_map(|id| ["--endpoint", cluster.url(*id)]));
     command
+}
+
+/// Runs a command that must succeed, and returns its stdout.
+#[track_caller]
+pub fn stdout_of(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+    let arguments = Vec::from_iter(command.get_args());
+    assert!(output.status.success(), "{arguments:?}: {}: {stdout}{stderr}", output.status);
+    String::from_utf8(output.stdout).unwrap()
 }

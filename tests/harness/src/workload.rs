@@ -2,11 +2,15 @@
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
-use holdfast_client::{Client, HistoryQuery, Outgoing, Target};
+use std::fmt::Debug;
+
+use holdfast_client::{Client, ClientError, HistoryQuery, Outgoing, Target};
 
 use crate::{
     cluster::{Cluster, Programs},
-    delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, history_after},
+    delivery::{
+        BackgroundSender, SentMessages, check_delivery_guarantees, full_history, history_after,
+    },
 };
 
 /// Messages acknowledged before, between and after the kills.
@@ -17,10 +21,27 @@ pub fn general() -> Target {
     "#general".parse().unwrap()
 }
 
+/// A plain message.
+pub fn outgoing(to: Target, text: impl Into<String>) -> Outgoing {
+    Outgoing { to, text: text.into(), reply_to: None, after_request: None, request_id: None }
+}
+
 /// A message to the test channel.
 pub fn to_general(text: &str) -> Outgoing {
-    let text = text.to_owned();
-    Outgoing { to: general(), text, reply_to: None, after_request: None, request_id: None }
+    outgoing(general(), text)
+}
+
+/// Returns the texts of a conversation such as `#general`, oldest first.
+pub async fn texts(client: &Client, conversation: &str) -> Vec<String> {
+    let history = full_history(client, &conversation.parse().unwrap()).await;
+    history.into_iter().filter_map(|message| message.text).collect()
+}
+
+/// Returns the code with which a node refused a request. Any other result fails the test.
+#[track_caller]
+pub fn error_code<T: Debug>(result: Result<T, ClientError>) -> String {
+    let Err(ClientError::Refused { code, .. }) = result else { panic!("{result:?}") };
+    code
 }
 
 /// Starts a cluster with the test channel, and returns it with its owner.

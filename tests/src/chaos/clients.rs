@@ -8,14 +8,14 @@ use std::{
     time::Duration,
 };
 
-use chatctl::{Client, ClientError, EventKind, HistoryQuery, Outgoing, Target};
+use chatctl::{Client, ClientError, EventKind, HistoryQuery, Target};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
 
 use super::call_log::{CallLog, MessageKey, text};
-use crate::{uploader::random_bytes, wan::upload};
+use crate::{uploader::random_bytes, wan::upload, workload::outgoing};
 
 /// Pause between a client's calls. It limits the history, which is read back in full at the end.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -44,8 +44,7 @@ impl Sender {
         let name = self.next;
         self.next.1 += 1;
         let (to, text) = (self.to.clone(), text(name));
-        let mut message =
-            Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
+        let mut message = outgoing(to, text);
         self.call_log.send_begins(name);
         loop {
             match self.client.send(&message).await {

@@ -13,6 +13,7 @@ use tokio::{process::Command, time::sleep};
 
 use super::{Options, team::Team};
 use crate::{
+    backups::signed_in,
     cluster::{Cluster, PASSWORD},
     sim::rng::Rng,
 };
@@ -250,8 +251,7 @@ impl Site {
         sleep(Duration::from_millis(self.rng.below(400))).await;
         restored.kill(1);
         restored.spawn_all().await;
-        let owner = restored.client(&restored.ids());
-        owner.login("owner", PASSWORD).await.unwrap();
+        let owner = signed_in(&restored, "owner").await;
         (restored, owner)
     }
 }

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use holdfast_client::{Client, ClientError, FileContents, Outgoing, Upload};
+use holdfast_client::{Client, ClientError, FileContents, Upload};
 use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
@@ -16,7 +16,7 @@ use super::{
     model::{Channel, Model, Pending, Sent, UNDO_PERIOD, file_contents, text},
     site::{Site, patiently},
 };
-use crate::{cluster::PASSWORD, sim::rng::Rng};
+use crate::{cluster::PASSWORD, sim::rng::Rng, workload::outgoing};
 
 const PEOPLE: [&str; 3] = ["ann", "bob", "gus"];
 const BOT: &str = "robot";
@@ -226,8 +226,7 @@ async fn act(
         may_be_deleted: false,
     };
     let sent = channel.messages.entry(number).or_insert(sent);
-    let (to, text) = (format!("#{name}").parse().unwrap(), text(number));
-    let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
+    let message = outgoing(format!("#{name}").parse().unwrap(), text(number));
     let response = client.send_files(&message, &files).await?;
     sent.acknowledged = Some((response.id, response.seq));
     Ok(())

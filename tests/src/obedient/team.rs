@@ -8,11 +8,15 @@ use std::{
     time::Duration,
 };
 
-use holdfast_client::{Client, Options, Outgoing};
+use holdfast_client::{Client, Options};
 use tokio::{process::Command, time::sleep};
 
 use super::{Round, hosts::Host};
-use crate::{cluster::PASSWORD, delivery::full_history, workload::general};
+use crate::{
+    cluster::PASSWORD,
+    delivery::full_history,
+    workload::{general, outgoing},
+};
 
 const SEND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -72,13 +76,7 @@ impl Team {
                 (traffic.client.clone().unwrap(), traffic.sent)
             };
             let text = format!("<obey {number}>");
-            let message = Outgoing {
-                to: general(),
-                text,
-                reply_to: None,
-                after_request: None,
-                request_id: None,
-            };
+            let message = outgoing(general(), text);
             if client.send(&message).await.is_ok() {
                 traffic.lock().unwrap().acknowledged.insert(number);
             }

@@ -8,11 +8,11 @@
 #[path = "../fixture.rs"]
 mod fixture;
 
-use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, PASSWORD, Programs, eventually},
     prerequisites::{python_program, require},
     uploader::random_bytes,
+    workload::outgoing,
 };
 
 use self::fixture::{BOT, OPS, PYTHON_GUARD, Program, Team, example, plaintext_cluster};
@@ -132,8 +132,7 @@ async fn slack_machine() {
     newcomer.register("newcomer", PASSWORD, None).await.unwrap();
     newcomer.create_channel("new", false, None).await.unwrap();
     newcomer.invite("new", BOT).await.unwrap();
-    let (to, text) = ("#new".parse().unwrap(), format!("@{BOT} ping later"));
-    let ping = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
+    let ping = outgoing("#new".parse().unwrap(), format!("@{BOT} ping later"));
     eventually("Slack Machine has looked up the channel, and replies", async || {
         newcomer.send(&ping).await.unwrap();
         !team.bot_messages("#new").await.is_empty()
