@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{all_sources, sources};
+use super::sources;
 
 /// The layers, from top to bottom. Modules in the same layer do not use each other.
 const LAYERS: [&[&str]; 11] = [

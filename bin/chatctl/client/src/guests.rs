@@ -37,12 +37,12 @@ impl GuestAuthors {
 
 /// The parser limits the depth of `value`.
 fn record_authors(value: &Value, names: &mut BTreeSet<String>) {
-    if let Some(message) = value.as_object().map(MessageFields)
-        && let Some(author) = message.author()
+    if let Some(message) = value.as_object().map(MessageFields::from)
+        && let Some(author) = message.author
     {
-        if message.guest() {
+        if message.guest {
             names.insert(author.to_owned());
-        } else if !message.deleted() {
+        } else if !message.deleted {
             names.remove(author);
         }
     } else if let Some(items) = value.as_array() {

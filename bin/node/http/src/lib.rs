@@ -72,7 +72,7 @@ use engine::{
 };
 use error::ApiError;
 pub use error::HttpError;
-use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use futures_util::{FutureExt as _, future::BoxFuture};
 pub use help::Manual;
 use ipnet::IpNet;
 pub use listener::Listener;

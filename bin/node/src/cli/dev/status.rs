@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::ChildStdout,
-    sync::{mpsc, watch},
+    sync::mpsc,
 };
 
-use super::{Event, PARENT_VARIABLE, seconds};
+use super::{Event, seconds};
 use crate::cli::output::print;
 
 /// Interval at which a node polls its status.
