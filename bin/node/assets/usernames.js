@@ -15,8 +15,9 @@ import { t } from './words.js';
  */
 export function followPerson(app, old, label) {
   const { conversations, outbox } = app.store;
-  // A link to a former name opens an empty conversation, which must not replace the listed one.
-  if (conversations.get(old)?.id === undefined && conversations.has(label)) conversations.delete(old);
+  // A link to a former name opens an empty conversation, which must not replace one that is listed or about to be.
+  const opened = conversations.get(old);
+  if (opened?.id === undefined && (conversations.has(label) || !opened?.is_member)) conversations.delete(old);
   for (const message of outbox) if (message.to === old) message.to = label;
   app.people.known.delete(old.slice(1));
   rename(app, old, label);

@@ -127,8 +127,14 @@ async function oldLinksWork(ben) {
   await ben.isAt("@anna");
   await ben.sees("before the rename");
   await ben.page.goto("about:blank");
+  // The list arrives after the page has learnt the new name.
+  await ben.page.route("**/v1/conversations?*", async (route) => {
+    await ben.page.waitForURL("**/#/d/anna", { timeout: 3_000 }).catch(() => {});
+    await route.continue();
+  }, { times: 1 });
   await ben.page.goto(`${ben.url}/#/d/ann`);
   await ben.isAt("@anna");
+  await ben.row("@anna").waitFor();
   await boxHolds(ben, "his draft");
   assert.equal(await ben.row("@ann").count(), 0);
 }
