@@ -3,7 +3,7 @@
 //! The last output line is a JSON object with the verdict. The exit code is 0 if it is `ok`, 1 otherwise, and 2 for
 //! invalid arguments. `chaos fence DIR N` is the fence command.
 
-use std::{env, process::ExitCode, time::Duration};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use serde_json::json;
 use tests::{
@@ -18,33 +18,62 @@ use tokio::{
     task::{LocalSet, spawn_local},
 };
 
-use crate::flags::{Flags, own_programs};
+use crate::{
+    flags::{Seed, between},
+    lifetime, obedient,
+    product::{other_programs, own_programs},
+};
 
-const USAGE: &str = "\
-Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
-
-  cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P] [--node PATH]
-  cargo chaos --years N ...   a cluster's lifetime; `--years` alone lists its options
-  cargo chaos --obedient ...  an operator who follows all advice; `--obedient --help` lists its options
-
-  --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
-  --nodes N     3 to 7 nodes, each in its own network namespace if permitted
-  --seed S      repeat the plan of an earlier run; the timing varies slightly
-  --rtt-ms T    put a relay with this round-trip time between the nodes, 0 to 300
-  --loss P      let the relay lose this percentage of packets, 0 to 2
-  --node PATH   test this `node` program, such as target/release/node, instead of the test build
-
-The last line is a JSON object with one of these verdicts:
+const VERDICTS: &str = "\
+With --minutes, the last line is a JSON object with one of these verdicts:
   ok           No guarantee was violated, every kind of fault was injected, and a sole voter served.
                After each failure that the status reported as tolerated, clients were served within
                1.5 s (4.5 s with a fence command) and 20 round trips, not counting stalls of this machine.
   incomplete   No guarantee was violated, but some fault was never injected.
   violation    A guarantee was violated. All data and logs are kept, and their directory is printed.
 
+A seed repeats the plan of an earlier run, but the timing varies.
+
 Example: cargo chaos --minutes 30 --nodes 5";
 
+/// Inject faults into a cluster of real processes, and check the guarantees to its clients
+#[derive(clap::Args, Debug)]
+#[command(after_help = VERDICTS, arg_required_else_help = true, subcommand_negates_reqs = true)]
+#[command(group = clap::ArgGroup::new("mode").args(["minutes", "years", "obedient"]).required(true))]
+pub(crate) struct Args {
+    /// Inject every kind of fault, at least once, for this long
+    #[arg(long, value_parser = between::<u64>(1, 1_440), requires = "nodes")]
+    minutes: Option<u64>,
+    /// 3 to 7 nodes, each in its own network namespace if permitted. With --obedient, 1 to 5
+    #[arg(long, value_parser = between::<u64>(1, 7), conflicts_with = "years")]
+    nodes: Option<u64>,
+    /// Put a relay with this round-trip time between the nodes
+    #[arg(long, value_parser = between::<u64>(0, 300), default_value_t = 0, conflicts_with_all = ["years", "obedient"])]
+    rtt_ms: u64,
+    /// Let the relay lose this percentage of packets
+    #[arg(long, value_parser = between::<u64>(0, 2), default_value_t = 0, conflicts_with_all = ["years", "obedient"])]
+    loss: u64,
+    /// Test this `node` program, such as target/release/node, instead of the test build
+    #[arg(long, value_name = "PATH", value_parser = other_programs, conflicts_with = "obedient")]
+    node: Option<Programs>,
+    #[command(flatten)]
+    seed: Seed,
+    #[command(flatten, next_help_heading = "A cluster's lifetime")]
+    lifetime: lifetime::LifetimeArgs,
+    #[command(flatten, next_help_heading = "An obedient operator")]
+    operator: obedient::OperatorArgs,
+    #[command(subcommand)]
+    fence: Option<Fence>,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Fence {
+    #[command(hide = true)]
+    Fence { dir: PathBuf, node: u64 },
+}
+
 #[derive(Clone, Copy, Debug)]
-struct Args {
+struct Plan {
     minutes: u64,
     nodes: u64,
     seed: u64,
@@ -53,40 +82,32 @@ struct Args {
     node: Option<&'static str>,
 }
 
-pub(crate) fn main() -> ExitCode {
-    let arguments: Vec<String> = env::args().skip(2).collect();
-    match arguments.first().map(String::as_str) {
-        None | Some("--help" | "-h") => {
-            println!("{USAGE}");
-            return ExitCode::SUCCESS;
-        }
-        Some("fence") => return fence(&arguments),
-        Some(_) => {}
+pub(crate) fn main(args: Args) -> ExitCode {
+    let Args { minutes, nodes, rtt_ms, loss, node, seed, lifetime, operator, fence } = args;
+    let seed = seed.or_fresh();
+    if let Some(Fence::Fence { dir, node }) = fence {
+        let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
+        let is_down = runtime.block_on(chaos::fence_node(&dir, node));
+        return if is_down { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
-    match parse() {
-        Ok(args) => run(args),
-        Err(problem) => {
-            eprintln!("chaos: {problem}\n\n{USAGE}");
-            ExitCode::from(2)
+    match (minutes, lifetime.years, nodes) {
+        (Some(minutes), _, Some(nodes @ 3..)) => {
+            run(Plan { minutes, nodes, seed, rtt_ms, loss, node: node.map(|it| it.node) })
         }
+        (Some(_), ..) => crate::flags::refuse("--minutes needs 3 to 7 nodes"),
+        (None, Some(years), _) => lifetime::main(&lifetime, years, seed, node),
+        (None, None, Some(6..)) => crate::flags::refuse("--obedient takes 1 to 5 nodes"),
+        (None, None, nodes) => obedient::main(operator, seed, nodes),
     }
 }
 
-fn fence(arguments: &[String]) -> ExitCode {
-    let [_, dir, node] = arguments else { return ExitCode::from(2) };
-    let Ok(node) = node.parse() else { return ExitCode::from(2) };
-    let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
-    let is_down = runtime.block_on(chaos::fence_node(dir.as_ref(), node));
-    if is_down { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn run(args: Args) -> ExitCode {
+fn run(args: Plan) -> ExitCode {
     let network = if args.rtt_ms + args.loss > 0 { Ok(()) } else { chaos::enter() };
     let prerequisites = [network, Cluster::clock_library().map(drop), strace::prerequisites()];
     for missing in prerequisites.into_iter().filter_map(Result::err) {
         eprintln!("chaos: some faults cannot be injected, because {missing}");
     }
-    let Args { minutes, nodes, seed, rtt_ms, loss, node } = args;
+    let Plan { minutes, nodes, seed, rtt_ms, loss, node } = args;
     let node_flag = node.map(|path| format!(" --node {path}")).unwrap_or_default();
     let replay_command = format!(
         "cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed} --rtt-ms {rtt_ms} --loss {loss}{node_flag}"
@@ -125,7 +146,7 @@ fn run(args: Args) -> ExitCode {
     }
 }
 
-fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
+fn report(args: Plan, outcome: &Outcome, replay_command: &str) -> ExitCode {
     for violation in &outcome.violations {
         println!("VIOLATION: {violation}");
     }
@@ -153,16 +174,4 @@ fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
         })
     );
     if verdict == "ok" { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn parse() -> Result<Args, String> {
-    let flags = Flags::parse(&["--minutes", "--nodes", "--rtt-ms", "--loss", "--seed", "--node"])?;
-    Ok(Args {
-        minutes: flags.number("--minutes", 1..=1_440)?.ok_or("--minutes is missing")?,
-        nodes: flags.number("--nodes", 3..=7)?.ok_or("--nodes is missing")?,
-        seed: flags.seed()?,
-        rtt_ms: flags.number("--rtt-ms", 0..=300)?.unwrap_or(0),
-        loss: flags.number("--loss", 0..=2)?.unwrap_or(0),
-        node: flags.program("--node")?.map(|programs| programs.node),
-    })
 }

@@ -8,23 +8,10 @@
 
 use std::{
     fs,
-    num::NonZero,
     path::{Path, PathBuf},
     process::{Command, ExitCode},
     thread,
 };
-
-const USAGE: &str = "\
-Run coverage-guided fuzzing on every parser.
-
-  cargo fuzz-all                    fuzz every target for 5 seconds
-  cargo fuzz-all --seconds 600      fuzz every target for 600 seconds
-  cargo fuzz-all --seed 1           run reproducibly, from the seeds and the committed corpus only
-  cargo fuzz-all NAME...            fuzz the named targets
-  cargo fuzz-all --list             list the targets
-  cargo fuzz-all --seeds            regenerate the seeds in the corpus
-
-To keep a failing input as a regression test, copy it to tests/fuzz/corpus/NAME; `cargo test` runs it.";
 
 /// Compiler flags that add the coverage instrumentation libFuzzer needs. The stable compiler passes them to LLVM.
 const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
@@ -35,15 +22,25 @@ const MEMORY_MAX_MIB: usize = 1024;
 /// Even the smallest parser has more coverage points. Fewer means that instrumentation is missing.
 const COVERAGE_MIN: u64 = 50;
 
-#[derive(Default)]
-struct Args {
+/// Run coverage-guided fuzzing on every parser
+#[derive(clap::Args, Debug)]
+#[command(
+    after_help = "To keep a failing input as a regression test, copy it to tests/fuzz/corpus/NAME; `cargo test` runs it."
+)]
+pub(crate) struct Args {
+    /// The time for each target [default: 5]
+    #[arg(long)]
     seconds: Option<u64>,
-    /// libFuzzer's random seed. A fixed seed repeats the same inputs in the same order; 0 picks a new seed for each
-    /// run.
+    /// Run reproducibly, from the seeds and the committed corpus only. 0 picks a new seed for each run
+    #[arg(long, default_value_t = 0)]
     seed: u32,
+    /// List the targets
+    #[arg(long)]
     list: bool,
+    /// Regenerate the seeds in the corpus
+    #[arg(long)]
     seeds: bool,
-    /// The targets to fuzz. An empty list selects all of them.
+    /// The targets to fuzz [default: all]
     names: Vec<String>,
 }
 
@@ -64,42 +61,14 @@ struct FuzzStats {
     coverage: u64,
 }
 
-pub(crate) fn main() -> ExitCode {
-    let args = match parse(std::env::args().skip(2)) {
-        Ok(args) => args,
-        Err(problem) => {
-            eprintln!("fuzz-all: {problem}\n\n{USAGE}");
-            return ExitCode::from(2);
-        }
-    };
-    match run(&args) {
+pub(crate) fn main(args: &Args) -> ExitCode {
+    match run(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
             eprintln!("fuzz-all: {problem}");
             ExitCode::FAILURE
         }
     }
-}
-
-fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Args, String> {
-    let mut args = Args::default();
-    while let Some(word) = arguments.next() {
-        match word.as_str() {
-            "--seconds" => {
-                let seconds = arguments.next().and_then(|seconds| seconds.parse().ok());
-                args.seconds = Some(seconds.ok_or("--seconds takes a number")?);
-            }
-            "--seed" => {
-                let seed = arguments.next().and_then(|seed| seed.parse().ok());
-                args.seed = seed.ok_or("--seed takes a number")?;
-            }
-            "--list" => args.list = true,
-            "--seeds" => args.seeds = true,
-            option if option.starts_with('-') => return Err(format!("unknown option `{option}`")),
-            _ => args.names.push(word),
-        }
-    }
-    Ok(args)
 }
 
 fn run(args: &Args) -> Result<(), String> {
@@ -125,7 +94,7 @@ fn run(args: &Args) -> Result<(), String> {
     fuzzer.run_mode("FUZZ_SEEDS", &fuzzer.dir.join("seeds"))?;
     // Each target uses one CPU.
     let fuzzer = &fuzzer;
-    let jobs = thread::available_parallelism().map_or(1, NonZero::get);
+    let jobs = crate::flags::cpus();
     chosen.chunks(jobs).try_for_each(|names| {
         thread::scope(|scope| {
             let fuzzing: Vec<_> =

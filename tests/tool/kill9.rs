@@ -3,84 +3,73 @@
 //! The last output line is `rounds: N, acknowledged: A, violations: V`. The exit code is 1 if V is not zero, and 2
 //! for invalid arguments. `kill9 append` is the process that is killed.
 
-use std::{env, fs, num::NonZero, path::PathBuf, process::ExitCode, thread};
+use std::{env, fs, path::PathBuf, process::ExitCode};
 
 use tests::kill9::{Appender, Campaign, Totals, format_error_chain};
 
-const USAGE: &str = "\
-Kill processes that append to a log at random moments, and check the log afterwards.
-
-  cargo kill9 --rounds N [--from S]    run N kills, 25 per directory, starting at seed S (default 0)
-  cargo kill9 --seed S                 run the 25 rounds of one seed; the timing varies slightly
-
-  --jobs N   number of directories tested in parallel (default: two per CPU)
-  --dir D    parent of the test directories (default: the system's temporary directory)
-
-A directory with a violation is kept, and its path is printed.
-
-  kill9 append DIR --seed S --round R [--sessions N]    the process that is killed
-
-Example: cargo kill9 --rounds 10000";
+use crate::flags::{Seed, between, cpus, refuse};
 
 /// Number of kills per directory. It is limited because the log grows, and every recovery reads the whole log.
 const ROUNDS_EACH: u64 = 25;
 
-pub(crate) fn main() -> ExitCode {
-    let arguments: Vec<String> = env::args().skip(2).collect();
-    let done = match arguments.first().map(String::as_str) {
-        None | Some("--help" | "-h") => {
-            println!("{USAGE}");
-            Ok(ExitCode::SUCCESS)
-        }
-        Some("append") => append(&arguments),
-        Some(_) => campaign(&arguments),
+/// Kill processes that append to a log at random moments, and check the log afterwards
+#[derive(clap::Args, Debug)]
+#[command(
+    after_help = "A directory with a violation is kept, and its path is printed.\n\nExample: cargo kill9 --rounds 10000"
+)]
+#[command(arg_required_else_help = true, args_conflicts_with_subcommands = true)]
+pub(crate) struct Args {
+    /// The number of kills, 25 per seed and directory. The timing of a seed varies slightly
+    #[arg(long, default_value_t = ROUNDS_EACH)]
+    rounds: u64,
+    #[command(flatten)]
+    seed: Seed,
+    /// The number of directories that are tested in parallel [default: two per CPU]
+    #[arg(long, value_parser = between::<usize>(1, 64))]
+    jobs: Option<usize>,
+    /// The parent of the test directories [default: the system's temporary directory]
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    #[command(subcommand)]
+    victim: Option<Victim>,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Victim {
+    /// The process that is killed
+    Append {
+        dir: PathBuf,
+        #[arg(long, default_value_t = 0)]
+        seed: u64,
+        #[arg(long, default_value_t = 0)]
+        round: u64,
+        #[arg(long)]
+        sessions: Option<u64>,
+    },
+}
+
+pub(crate) fn main(args: Args) -> ExitCode {
+    let Some(Victim::Append { dir, seed, round, sessions }) = args.victim else {
+        return campaign(args).unwrap_or_else(|problem| refuse(problem));
     };
-    done.unwrap_or_else(|problem| {
-        eprintln!("kill9: {problem}\n\n{USAGE}");
-        ExitCode::from(2)
-    })
-}
-
-fn append(arguments: &[String]) -> Result<ExitCode, String> {
     crate::end_with_parent();
-    let dir = arguments.get(1).ok_or("append needs a directory")?.into();
-    let mut appender = Appender { dir, seed: 0, round: 0, sessions: None };
-    for (flag, value) in flags(arguments.get(2..).unwrap_or_default())? {
-        match flag {
-            "--seed" => appender.seed = number(flag, value)?,
-            "--round" => appender.round = number(flag, value)?,
-            "--sessions" => appender.sessions = Some(number(flag, value)?),
-            _ => return Err(format!("unknown argument {flag:?}")),
-        }
-    }
-    Ok(appender.run().map_or_else(
-        |error| {
-            eprintln!("kill9: {}", format_error_chain(&error));
-            ExitCode::FAILURE
-        },
-        |()| ExitCode::SUCCESS,
-    ))
+    let Err(error) = (Appender { dir, seed, round, sessions }).run() else {
+        return ExitCode::SUCCESS;
+    };
+    eprintln!("kill9: {}", format_error_chain(&error));
+    ExitCode::FAILURE
 }
 
-fn campaign(arguments: &[String]) -> Result<ExitCode, String> {
-    let jobs = thread::available_parallelism().map_or(1, NonZero::get) * 2;
-    let program = env::current_exe().map_err(|error| format!("this program: {error}"))?;
-    let parent = env::temp_dir();
-    let (seeds, rounds, may_be_full) = (0..1, ROUNDS_EACH, false);
-    let mut campaign = Campaign { program, dir: parent, seeds, rounds, may_be_full, jobs };
-    let (mut from, mut count) = (0, 1);
-    for (flag, value) in flags(arguments)? {
-        match flag {
-            "--rounds" => count = number(flag, value)?.div_ceil(ROUNDS_EACH),
-            "--from" => from = number(flag, value)?,
-            "--seed" => (from, count) = (number(flag, value)?, 1),
-            "--jobs" => campaign.jobs = jobs_of(number(flag, value)?)?,
-            "--dir" => campaign.dir = PathBuf::from(value),
-            _ => return Err(format!("unknown argument {flag:?}")),
-        }
-    }
-    campaign.seeds = from..from.checked_add(count).ok_or("--from goes beyond 64 bits")?;
-    campaign.dir.push(format!("kill9-{}", std::process::id()));
+fn campaign(args: Args) -> Result<ExitCode, String> {
+    let (first, count) = (args.seed.or_zero(), args.rounds.div_ceil(ROUNDS_EACH));
+    let campaign = Campaign {
+        program: env::current_exe().map_err(|error| format!("this program: {error}"))?,
+        dir: args.dir.unwrap_or_else(env::temp_dir).join(format!("kill9-{}", std::process::id())),
+        seeds: first..first.checked_add(count).ok_or("the seeds go beyond 64 bits")?,
+        rounds: ROUNDS_EACH,
+        may_be_full: false,
+        jobs: args.jobs.unwrap_or_else(|| 2 * cpus()),
+    };
     let made = fs::create_dir(&campaign.dir);
     made.map_err(|error| format!("--dir: cannot make {}: {error}", campaign.dir.display()))?;
     let all = count * ROUNDS_EACH;
@@ -108,25 +97,4 @@ fn report(totals: &Totals) {
         totals.acknowledged,
         totals.violations.len()
     );
-}
-
-/// Splits the arguments into pairs of a flag and its value.
-fn flags(arguments: &[String]) -> Result<Vec<(&str, &str)>, String> {
-    let pairs = arguments.chunks(2).map(|pair| match pair {
-        [flag, value] => Ok((flag.as_str(), value.as_str())),
-        [flag, ..] => Err(format!("{flag} needs a value")),
-        [] => Err("nothing".to_owned()),
-    });
-    pairs.collect()
-}
-
-fn number(flag: &str, word: &str) -> Result<u64, String> {
-    word.parse().map_err(|error| format!("{flag} {word:?}: {error}"))
-}
-
-fn jobs_of(jobs: u64) -> Result<usize, String> {
-    match jobs {
-        1..=64 => Ok(usize::try_from(jobs).expect("at most 64")),
-        jobs => Err(format!("--jobs {jobs}: 1 to 64")),
-    }
 }

@@ -6,32 +6,45 @@ use std::{
 };
 
 use tests::{
-    cluster::Cluster,
+    cluster::{Cluster, Programs},
     lifetime::{Options, run},
     prerequisites::require,
 };
 
-use crate::flags::{Flags, own_programs};
+use crate::{
+    flags::between,
+    product::{other_programs, own_programs},
+};
 
 const CLOCK_VARIABLE: &str = "FAKETIME_TIMESTAMP_FILE";
-const USAGE: &str = "\
-Run a cluster through years of the manual's procedures, with kills in the middle of them, and check that
-everything acknowledged is there unless it was rightly deleted. It needs libfaketime.
 
-  cargo chaos --years N [--seed S] [--node PATH] [--old PATH | --unattended [--certificate-days D]]
+#[derive(clap::Args, Debug)]
+pub(crate) struct LifetimeArgs {
+    /// Run years of the manual's procedures, with kills in the middle of them, and check that everything acknowledged
+    /// is there unless it was rightly deleted. A year takes about three minutes, and needs libfaketime
+    #[arg(long, value_parser = between::<u64>(1, 30))]
+    pub(crate) years: Option<u64>,
+    /// Create the cluster with this older `node` program, and upgrade it
+    #[arg(long, value_name = "PATH", value_parser = other_programs, conflicts_with_all = ["minutes", "obedient", "unattended"])]
+    old: Option<Programs>,
+    /// Create the cluster with `setup` and `join`, and follow no procedure. A year takes a minute
+    #[arg(long, conflicts_with_all = ["minutes", "obedient"])]
+    unattended: bool,
+    /// A control: reissue the node certificates for this many days, after which the run must fail
+    #[arg(long, value_name = "DAYS", value_parser = between::<u64>(1, 36_500), requires = "unattended")]
+    certificate_days: Option<u64>,
+}
 
-  --years N     1 to 30; a year takes about three minutes
-  --seed S      repeat the procedures of an earlier run; the timing varies
-  --node PATH   test this `node` program, such as target/release/node, instead of the test build
-  --old PATH    create the cluster with this older `node` program, and upgrade it
-  --unattended  create the cluster with `setup` and `join`, and follow no procedure; a year takes a minute
-  --certificate-days D
-                a control: reissue the node certificates for D days, after which the run must fail";
-
-pub(crate) fn main() -> ExitCode {
-    let Ok(options) = parse().inspect_err(|problem| eprintln!("chaos: {problem}\n\n{USAGE}"))
-    else {
-        return ExitCode::from(2);
+pub(crate) fn main(args: &LifetimeArgs, years: u64, seed: u64, node: Option<Programs>) -> ExitCode {
+    let options = Options {
+        is_unattended: args.unattended,
+        certificate_days: args.certificate_days,
+        programs: node.unwrap_or_else(own_programs),
+        old: args.old,
+        tool: own_programs(),
+        years,
+        seed,
+        progress: |line| println!("{line}"),
     };
     let Some(clock) = env::var_os(CLOCK_VARIABLE) else { return run_with_fake_clock() };
     crate::end_with_parent();
@@ -55,32 +68,4 @@ fn run_with_fake_clock() -> ExitCode {
         .envs([("FAKETIME_CACHE_DURATION", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")])
         .status();
     if status.is_ok_and(|status| status.success()) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn parse() -> Result<Options, String> {
-    let flags = Flags::parse(&[
-        "--years",
-        "--seed",
-        "--node",
-        "--old",
-        "--unattended",
-        "--certificate-days",
-    ])?;
-    let is_unattended = flags.has("--unattended");
-    if is_unattended && flags.has("--old") {
-        return Err("--old and --unattended exclude each other".into());
-    }
-    if !is_unattended && flags.has("--certificate-days") {
-        return Err("--certificate-days needs --unattended".into());
-    }
-    Ok(Options {
-        is_unattended,
-        certificate_days: flags.number("--certificate-days", 1..=36_500)?,
-        programs: flags.program("--node")?.unwrap_or_else(own_programs),
-        old: flags.program("--old")?,
-        tool: own_programs(),
-        years: flags.number("--years", 1..=30)?.ok_or("--years is missing")?,
-        seed: flags.seed()?,
-        progress: |line| println!("{line}"),
-    })
 }

@@ -8,7 +8,6 @@
 #[cfg(feature = "processes")]
 mod chaos;
 mod crash_states;
-#[cfg(feature = "processes")]
 mod flags;
 mod fuzz;
 mod kill9;
@@ -26,35 +25,51 @@ mod sim;
 
 use std::{env, process::ExitCode};
 
+use clap::{Parser, Subcommand as _};
 use rustix::process::{Pid, getppid};
 use tests::crash::Allocations;
 
 #[global_allocator]
 static ALLOCATOR: Allocations = Allocations;
 
+/// The tools of the test suite. `cargo TOOL --help` describes one.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo", disable_help_subcommand = true)]
+enum Tool {
+    #[cfg(feature = "processes")]
+    Chaos(chaos::Args),
+    CrashStates(crash_states::Args),
+    FuzzAll(fuzz::Args),
+    Kill9(kill9::Args),
+    Model(model::Args),
+    PlantedBugs(planted_bugs::Args),
+    #[cfg(feature = "processes")]
+    PowerCuts(power_cuts::Args),
+    Sim(sim::Args),
+}
+
 fn main() -> ExitCode {
-    match env::args_os().nth(1).unwrap_or_default().to_str() {
+    let first = env::args_os().nth(1).unwrap_or_default();
+    let tool = match first.to_str() {
+        // A plain `--help` is that of the node.
+        Some("tools") => Tool::parse_from(["cargo", "--help"]),
+        Some(name) if Tool::has_subcommand(name) => Tool::parse(),
         #[cfg(feature = "processes")]
-        Some("chaos") if env::args().any(|word| word == "--years") => lifetime::main(),
-        #[cfg(feature = "processes")]
-        Some("chaos") if env::args().any(|word| word == "--obedient") => obedient::main(),
-        #[cfg(feature = "processes")]
-        Some("chaos") => chaos::main(),
-        Some("crash-states") => crash_states::main(),
-        Some("fuzz-all") => fuzz::main(),
-        Some("kill9") => kill9::main(),
-        Some("model") => model::main(),
-        Some("planted-bugs") => planted_bugs::main(),
-        #[cfg(feature = "processes")]
-        Some("power-cuts") => power_cuts::main(),
-        Some("sim") => sim::main(),
-        #[cfg(feature = "processes")]
-        _ => product::main(),
+        _ => return product::main(),
         #[cfg(not(feature = "processes"))]
-        _ => {
-            eprintln!("unknown tool; see the aliases in .cargo/config.toml");
-            ExitCode::from(2)
-        }
+        _ => Tool::parse(),
+    };
+    match tool {
+        #[cfg(feature = "processes")]
+        Tool::Chaos(args) => chaos::main(args),
+        Tool::CrashStates(args) => crash_states::main(args),
+        Tool::FuzzAll(args) => fuzz::main(&args),
+        Tool::Kill9(args) => kill9::main(args),
+        Tool::Model(args) => model::main(&args),
+        Tool::PlantedBugs(args) => planted_bugs::main(&args),
+        #[cfg(feature = "processes")]
+        Tool::PowerCuts(args) => power_cuts::main(&args),
+        Tool::Sim(args) => sim::main(args),
     }
 }
 

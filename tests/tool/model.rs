@@ -7,29 +7,6 @@ use std::{process::ExitCode, time::Instant};
 
 use tests::model::{Bounds, ModelSpec, Naive, Report, sole_voter};
 
-const USAGE: &str = "\
-Model-check consensus: exhaustively within bounds, and with random walks beyond them.
-
-  cargo model                                run the default searches (takes minutes)
-  cargo model --naive                        only drop each rule in turn (takes seconds)
-  cargo model --nodes N --terms N ...        search these bounds with all rules
-  cargo model --survival --nodes N ...       the same for shrinking to a sole voter and back
-
-  --voters N    initial voters (default: all nodes)
-  --entries N   entries per log (default 2)
-  --states N    maximum number of states (default 50000000)
-  --walks N     take N random steps instead of searching exhaustively
-
-Without --survival:
-  --changes N   configuration changes (default 0)
-  --faults N    corrupted entries (default 0)
-  --armed       include armed pairs, whose survivor may become sole voter
-With --survival:
-  --at-once     model an election as one step instead of one per vote
-  --more        include client entries, non-voting leaders and settings changes
-
-Example: cargo model --nodes 4 --voters 3 --terms 3 --entries 3 --changes 2";
-
 /// The bounds that are searched exhaustively when no argument is given.
 const DEFAULT: [Bounds; 8] = [
     Bounds { faults: 1, ..Bounds::of(3, 3, 3) },
@@ -65,37 +42,89 @@ const WALKS_SURVIVAL: [sole_voter::Bounds; 4] = [
 const WALK_STEPS: usize = 10_000_000;
 const STATES_MAX: usize = 50_000_000;
 
-enum Work {
-    Help,
-    Default,
-    Naive,
-    One { spec: ModelSpec, states: usize, walk: Option<usize> },
+/// Model-check consensus: exhaustively within bounds, and with random walks beyond them
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Without arguments, it runs the default searches, which take minutes.\n\n\
+                        Example: cargo model --nodes 4 --voters 3 --terms 3 --entries 3 --changes 2")]
+pub(crate) struct Args {
+    /// Only drop each rule in turn, which takes seconds
+    #[arg(long, exclusive = true)]
+    naive: bool,
+    #[command(flatten)]
+    search: Option<Search>,
 }
 
-pub(crate) fn main() -> ExitCode {
-    let passed = match parse(std::env::args().skip(2)) {
-        Ok(Work::Help) => {
-            println!("{USAGE}");
-            true
+#[derive(clap::Args, Debug)]
+struct Search {
+    /// Search the model of shrinking to a sole voter and back
+    #[arg(long)]
+    survival: bool,
+    #[arg(long, default_value_t = 3)]
+    nodes: usize,
+    /// Initial voters [default: all nodes]
+    #[arg(long)]
+    voters: Option<usize>,
+    #[arg(long, default_value_t = 3)]
+    terms: u8,
+    /// Entries per log
+    #[arg(long, default_value_t = 2)]
+    entries: u8,
+    /// The maximum number of states
+    #[arg(long, default_value_t = STATES_MAX)]
+    states: usize,
+    /// Take this many random steps instead of searching exhaustively
+    #[arg(long)]
+    walks: Option<usize>,
+    /// Configuration changes
+    #[arg(long, default_value_t = 0, conflicts_with = "survival")]
+    changes: usize,
+    /// Corrupted entries
+    #[arg(long, default_value_t = 0, conflicts_with = "survival")]
+    faults: u8,
+    /// Include armed pairs, whose survivor may become sole voter
+    #[arg(long, conflicts_with = "survival")]
+    armed: bool,
+    /// Model an election as one step instead of one per vote
+    #[arg(long, requires = "survival")]
+    at_once: bool,
+    /// Include client entries, non-voting leaders and settings changes
+    #[arg(long, requires = "survival")]
+    more: bool,
+}
+
+impl Search {
+    fn spec(&self) -> Result<ModelSpec, String> {
+        let Self { nodes, terms, entries, changes, faults, armed, .. } = *self;
+        let voters = self.voters.unwrap_or(nodes);
+        if self.survival {
+            let (atomic_elections, extra_steps) = (self.at_once, self.more);
+            let usual = sole_voter::Bounds::of(nodes, terms, entries);
+            let bounds = sole_voter::Bounds { voters, atomic_elections, extra_steps, ..usual };
+            bounds.check().map(|()| ModelSpec::SoleVoter(bounds, None))
+        } else {
+            let bounds =
+                Bounds { voters, changes, faults, armed, ..Bounds::of(nodes, terms, entries) };
+            bounds.check().map(|()| ModelSpec::Members(bounds, None))
         }
-        Ok(Work::Default) => {
-            let members = |bounds: &Bounds| ModelSpec::Members(*bounds, None);
-            let survival = |bounds: &sole_voter::Bounds| ModelSpec::SoleVoter(*bounds, None);
-            let all = DEFAULT.iter().map(members).chain(DEFAULT_SURVIVAL.iter().map(survival));
-            let searched: Vec<bool> =
-                all.map(|spec| check_all_rules(spec, STATES_MAX, None)).collect();
-            let all = WALKS.iter().map(members).chain(WALKS_SURVIVAL.iter().map(survival));
-            let walked: Vec<bool> =
-                all.map(|spec| check_all_rules(spec, 0, Some(WALK_STEPS))).collect();
-            [searched.contains(&false), walked.contains(&false), !check_without_each_rule()]
-                == [false; 3]
-        }
-        Ok(Work::Naive) => check_without_each_rule(),
-        Ok(Work::One { spec, states, walk }) => check_all_rules(spec, states, walk),
-        Err(problem) => {
-            eprintln!("model: {problem}\n\n{USAGE}");
-            return ExitCode::from(2);
-        }
+    }
+}
+
+pub(crate) fn main(args: &Args) -> ExitCode {
+    let passed = if args.naive {
+        check_without_each_rule()
+    } else if let Some(search) = &args.search {
+        let spec = search.spec().unwrap_or_else(|problem| crate::flags::refuse(problem));
+        check_all_rules(spec, search.states, search.walks)
+    } else {
+        let members = |bounds: &Bounds| ModelSpec::Members(*bounds, None);
+        let survival = |bounds: &sole_voter::Bounds| ModelSpec::SoleVoter(*bounds, None);
+        let all = DEFAULT.iter().map(members).chain(DEFAULT_SURVIVAL.iter().map(survival));
+        let searched: Vec<bool> = all.map(|spec| check_all_rules(spec, STATES_MAX, None)).collect();
+        let all = WALKS.iter().map(members).chain(WALKS_SURVIVAL.iter().map(survival));
+        let walked: Vec<bool> =
+            all.map(|spec| check_all_rules(spec, 0, Some(WALK_STEPS))).collect();
+        [searched.contains(&false), walked.contains(&false), !check_without_each_rule()]
+            == [false; 3]
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -140,64 +169,4 @@ fn check_without_each_rule() -> bool {
         }
     }
     all
-}
-
-fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Work, String> {
-    let Some(first) = arguments.next() else { return Ok(Work::Default) };
-    let (mut members, mut survival) = (Bounds::of(3, 3, 2), sole_voter::Bounds::of(3, 3, 2));
-    let (mut is_survival, mut voters) = (false, None);
-    // The flags that apply to only one of the two models, each with `true` if it belongs to the survival model.
-    let mut model_flags = Vec::new();
-    let (mut states, mut walk) = (STATES_MAX, None);
-    let mut word = Some(first);
-    while let Some(flag) = word {
-        match flag.as_str() {
-            "--help" | "-h" => return Ok(Work::Help),
-            "--naive" => return Ok(Work::Naive),
-            "--survival" => is_survival = true,
-            "--armed" => members.armed = true,
-            "--at-once" => survival.atomic_elections = true,
-            "--more" => survival.extra_steps = true,
-            "--nodes" => members.nodes = number(&flag, arguments.next())?,
-            "--voters" => voters = Some(number(&flag, arguments.next())?),
-            "--terms" => members.terms = number(&flag, arguments.next())?,
-            "--entries" => members.entries = number(&flag, arguments.next())?,
-            "--changes" => members.changes = number(&flag, arguments.next())?,
-            "--faults" => members.faults = number(&flag, arguments.next())?,
-            "--states" => states = number(&flag, arguments.next())?,
-            "--walks" => walk = Some(number(&flag, arguments.next())?),
-            _ => return Err(format!("unknown argument {flag:?}")),
-        }
-        match flag.as_str() {
-            "--armed" | "--changes" | "--faults" => model_flags.push((flag, false)),
-            "--at-once" | "--more" => model_flags.push((flag, true)),
-            _ => {}
-        }
-        word = arguments.next();
-    }
-    if let Some((flag, for_survival)) =
-        model_flags.iter().find(|(_, for_survival)| *for_survival != is_survival)
-    {
-        return Err(format!(
-            "{flag} is {} for --survival",
-            if *for_survival { "only" } else { "not" }
-        ));
-    }
-    members.voters = voters.unwrap_or(members.nodes);
-    if !is_survival {
-        members.check()?;
-        return Ok(Work::One { spec: ModelSpec::Members(members, None), states, walk });
-    }
-    let Bounds { nodes, voters, terms, entries, .. } = members;
-    survival = sole_voter::Bounds { nodes, voters, terms, entries, ..survival };
-    survival.check()?;
-    Ok(Work::One { spec: ModelSpec::SoleVoter(survival, None), states, walk })
-}
-
-fn number<N>(flag: &str, word: Option<String>) -> Result<N, String>
-where
-    N: std::str::FromStr<Err = std::num::ParseIntError>,
-{
-    let word = word.ok_or_else(|| format!("{flag} needs a number"))?;
-    word.parse().map_err(|error| format!("{flag} {word:?}: {error}"))
 }

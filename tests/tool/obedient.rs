@@ -13,65 +13,55 @@ use std::{
 
 use tests::{
     chaos,
-    obedient::{ACTIONS, Options, run},
+    obedient::{ACTIONS, Fault, Options, run},
     prerequisites::require,
 };
 
-use crate::flags::{Flags, own_programs};
+use crate::{flags::between, product::own_programs};
 
 /// The start of a round's last line.
 const TAKEN: &str = "actions: ";
 /// This many rounds must need every kind of action.
 const ROUNDS_FOR_ALL_ACTIONS: u64 = 60;
-const USAGE: &str = "\
-Inject one or two faults into a cluster of real processes, and then follow the status, `doctor` and the nodes' errors
-to the letter. It needs root, libfaketime, strace, iproute2 and nftables.
 
-  cargo chaos --obedient [--rounds N [--jobs J]] [--seed S] [--nodes N] [--faults F,...]
-
-  --rounds N      run the seeds from S on, and print only the transcripts of failures; a round takes a minute
-  --jobs J        rounds at a time (default 3)
-  --seed S        repeat the faults and choices of an earlier round; the timing varies
-  --nodes N       1 to 5, instead of a number that follows from the seed
-  --faults F,...  these faults instead of random ones, such as Moved,Lost";
-
-pub(crate) fn main() -> ExitCode {
-    let known = ["--obedient", "--rounds", "--jobs", "--seed", "--nodes", "--faults"];
-    let result =
-        Flags::parse(&known).and_then(|flags| match flags.number("--rounds", 1..=10_000)? {
-            Some(rounds) => run_rounds(&flags, rounds),
-            None => run_round(&flags),
-        });
-    result.unwrap_or_else(|problem| {
-        eprintln!("chaos: {problem}\n\n{USAGE}");
-        ExitCode::from(2)
-    })
+#[derive(clap::Args, Debug)]
+pub(crate) struct OperatorArgs {
+    /// Inject one or two faults, and then follow the status, `doctor` and the nodes' errors to the letter. It needs
+    /// root, libfaketime, strace, iproute2 and nftables
+    #[arg(long)]
+    obedient: bool,
+    /// Run this many seeds, and print only the transcripts of failures. A round takes a minute
+    #[arg(long, value_parser = between::<u64>(1, 10_000), conflicts_with_all = ["minutes", "years"])]
+    rounds: Option<u64>,
+    /// Rounds at a time
+    #[arg(long, value_parser = between::<u64>(1, 64), default_value_t = 3, requires = "rounds")]
+    jobs: u64,
+    /// These faults instead of random ones, such as Moved,Lost
+    #[arg(long, value_delimiter = ',', conflicts_with_all = ["minutes", "years"])]
+    faults: Vec<Fault>,
 }
 
-fn run_round(flags: &Flags) -> Result<ExitCode, String> {
-    let faults = flags.text("--faults").into_iter().flat_map(|list| list.split(','));
-    let options = Options {
-        programs: own_programs(),
-        seed: flags.seed()?,
-        nodes: flags.number("--nodes", 1..=5)?,
-        faults: faults.map(str::parse).collect::<Result<_, _>>()?,
-        progress: |line| println!("{line}"),
-    };
+pub(crate) fn main(args: OperatorArgs, seed: u64, nodes: Option<u64>) -> ExitCode {
+    let OperatorArgs { rounds, jobs, faults, .. } = args;
+    if let Some(rounds) = rounds {
+        let nodes = nodes.map(|nodes| format!("--nodes={nodes}"));
+        let faults = faults.iter().map(|fault| format!("--faults={fault:?}"));
+        return run_rounds(seed, rounds, jobs, &Vec::from_iter(nodes.into_iter().chain(faults)));
+    }
+    let progress = |line: &str| println!("{line}");
+    let options = Options { programs: own_programs(), seed, nodes, faults, progress };
     require(chaos::enter());
     crate::end_with_parent();
     println!("seed {}", options.seed);
     let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
     let actions = runtime.block_on(Box::pin(run(options)));
     println!("{TAKEN}{}", Vec::from_iter(actions).join(", "));
-    Ok(ExitCode::SUCCESS)
+    ExitCode::SUCCESS
 }
 
 /// Each round is a process, because it needs namespaces of its own.
-fn run_rounds(flags: &Flags, rounds: u64) -> Result<ExitCode, String> {
-    let (first, jobs) = (flags.seed()?, flags.number("--jobs", 1..=64)?.unwrap_or(3));
-    let passed_on =
-        ["--nodes", "--faults"].into_iter().filter_map(|flag| Some([flag, flags.text(flag)?]));
-    let passed_on = Vec::from_iter(passed_on.flatten());
+fn run_rounds(first: u64, rounds: u64, jobs: u64, passed_on: &[String]) -> ExitCode {
+    let passed_on = Vec::from_iter(passed_on.iter().map(String::as_str));
     let (next, failures, missing) =
         (AtomicU64::new(0), AtomicU64::new(0), Mutex::new(BTreeSet::from(ACTIONS)));
     let work = || {
@@ -108,5 +98,5 @@ fn run_rounds(flags: &Flags, rounds: u64) -> Result<ExitCode, String> {
         (failures.into_inner(), missing.into_inner().expect("no thread panics"));
     println!("rounds: {rounds}, failed: {failures}, actions that never occurred: {missing:?}");
     let is_ok = failures == 0 && (missing.is_empty() || rounds < ROUNDS_FOR_ALL_ACTIONS);
-    Ok(if is_ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    if is_ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -46,16 +46,23 @@ use self::{
 const VIOLATION_CHARS: usize = 100;
 const NOT_BUILT: &str = "the tests of a mutant were not built";
 
-const USAGE: &str = "\
-Run mutation tests: remove one consensus rule or log safeguard at a time, and check that a simulator
-seed or a test fails.
-
-  cargo planted-bugs            run all mutants
-  cargo planted-bugs --gate     run one mutant of each kind, as .ci/extended does
-  cargo planted-bugs NAME...    run the named mutants
-  cargo planted-bugs --list     list the mutants
-  cargo planted-bugs --check    only check that each mutant matches the source and compiles.
-                                Run this after changing wal, election, replication or chat";
+/// Run mutation tests: remove one consensus rule or log safeguard at a time, and check that a seed or a test fails
+#[derive(clap::Args, Debug)]
+#[group(multiple = false)]
+pub(crate) struct Args {
+    /// Run one mutant of each kind, as .ci/extended does
+    #[arg(long)]
+    gate: bool,
+    /// List the mutants
+    #[arg(long)]
+    list: bool,
+    /// Only check that each mutant matches the source and compiles
+    #[arg(long)]
+    check: bool,
+    /// The mutants to run [default: all]
+    #[arg(value_parser = named)]
+    names: Vec<&'static str>,
+}
 
 /// The result of running one mutant.
 enum Verdict {
@@ -66,26 +73,17 @@ enum Verdict {
     TimedOut,
 }
 
-pub(crate) fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(2).collect();
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let chosen: Vec<&Mutant> = match arguments[..] {
-        [] => all().collect(),
-        ["--gate"] => gate_mutants(),
-        ["--list"] => {
-            for mutant in all() {
-                println!("{:>4}  {:<28} {}", mutant.trap(), mutant.name, mutant.removed);
-            }
-            return ExitCode::SUCCESS;
+pub(crate) fn main(args: &Args) -> ExitCode {
+    if args.check {
+        return check();
+    } else if args.list {
+        for mutant in all() {
+            println!("{:>4}  {:<28} {}", mutant.trap(), mutant.name, mutant.removed);
         }
-        ["--check"] => return check(),
-        _ => all().filter(|mutant| arguments.contains(&mutant.name)).collect(),
-    };
-    let is_named = arguments.first().is_some_and(|word| !word.starts_with('-'));
-    if chosen.is_empty() || (is_named && chosen.len() != arguments.len()) {
-        eprintln!("{USAGE}");
-        return ExitCode::from(2);
+        return ExitCode::SUCCESS;
     }
+    let names: &[&str] = if args.gate { &GATE_MUTANTS[..] } else { &args.names };
+    let chosen = Vec::from_iter(all().filter(|it| names.is_empty() || names.contains(&it.name)));
     match run(&chosen) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(survivors) => {
@@ -118,9 +116,8 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(advice::MUTANTS)
 }
 
-/// Returns the representative subset that `--gate` runs.
-fn gate_mutants() -> Vec<&'static Mutant> {
-    all().filter(|mutant| GATE_MUTANTS.contains(&mutant.name)).collect()
+fn named(name: &str) -> Result<&'static str, &'static str> {
+    all().map(|mutant| mutant.name).find(|it| *it == name).ok_or("--list shows the mutants")
 }
 
 /// Checks that every mutant's pattern matches the source, and that the result compiles.
@@ -204,7 +201,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
 mod checks {
     use std::collections::BTreeSet;
 
-    use super::{all, gate_mutants, mutant::GATE_MUTANTS, mutated_sources};
+    use super::{all, mutant::GATE_MUTANTS, mutated_sources};
 
     /// Minimum number of the 48 known pitfalls ("traps") that must have a mutant.
     const TRAPS_MIN: usize = 25;
@@ -212,7 +209,7 @@ mod checks {
     /// Fails when code that a `--gate` mutant quotes has changed. `cargo planted-bugs --check` covers the other mutants.
     #[test]
     fn every_gate_mutant_matches_the_source() {
-        let gate_mutants = gate_mutants();
+        let gate_mutants = Vec::from_iter(all().filter(|it| GATE_MUTANTS.contains(&it.name)));
         assert_eq!(gate_mutants.len(), GATE_MUTANTS.len(), "every `--gate` mutant is defined");
         assert!(!mutated_sources(&gate_mutants).unwrap().is_empty());
     }

@@ -6,7 +6,7 @@ mod word_count;
 
 use std::{
     env, fs,
-    io::Write as _,
+    io::{self, Write as _},
     os::unix::net::UnixListener,
     path::Path,
     process::{ExitCode, Termination as _},
@@ -19,7 +19,7 @@ use chat::{Action, Command, State, TeamAction};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
     cluster::{
-        ALLOCATIONS_FILE, FATAL_NAME, FEATURE_LEVEL_VAR,
+        ALLOCATIONS_FILE, FATAL_NAME, FEATURE_LEVEL_VAR, Programs,
         load_fault::{DAMAGING_TOPIC, LOAD_FAULT_VAR},
     },
     crash::Allocations,
@@ -69,6 +69,17 @@ fn report_allocations() {
             }
         });
     }
+}
+
+/// This tool, which is also the test build of `node` and `chatctl`.
+pub(crate) fn own_programs() -> Programs {
+    let me = env::current_exe().expect("this program has a path");
+    Programs { node: me.to_string_lossy().into_owned().leak() }
+}
+
+/// Parses the path of another `node` program.
+pub(crate) fn other_programs(path: &str) -> io::Result<Programs> {
+    Ok(Programs { node: fs::canonicalize(path)?.to_string_lossy().into_owned().leak() })
 }
 
 fn apply_with_fault(command: &Command, state: &mut State) {

@@ -3,52 +3,97 @@
 //! The last output line is `seeds: N, virtual seconds: T, faults: F, violations: V`. The exit code is 1 if V is not
 //! zero, and 2 for invalid arguments. The output depends only on the seeds, not on the thread count.
 
-use std::{collections::BTreeSet, process::ExitCode};
+use std::process::ExitCode;
 
 use tests::sim::{Batch, Fault, Options, Report, Survival, Totals, shrink};
 
-const USAGE: &str = "\
-Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network and disk.
+use crate::flags::{Seed, between, refuse};
 
-  cargo sim --seed N [--trace]         run one seed; --trace prints every event
-  cargo sim --seeds N [--from S]       run N seeds, starting at S (default 0)
-  cargo sim --shrink N                 minimize the failure of seed N
-
-  --nodes N          override the number of nodes (1 to 5)
-  --clients N        override the number of clients (1 to 16)
-  --survival HOW     override auto-shrinking and its fencing method: never, bare, locks, commands
-  --without A,B      disable these faults; --without help lists them
-  --storm-ms N       stop injecting faults after N virtual milliseconds
-  --forks            run only the fork scenario: restored disks and false fence results
-  --database         run only the scenario of a state on disk, which otherwise one seed in 4 has
-  --disputes         run only the scenario of wrong states: flipped bits and faulty builds
-  --sharing          run only an upgrade to a version whose commands share entries
-  --duties           run only the scenario of the leader's duties, which otherwise one seed in 16 has
-  --clocks           run only the scenario in which every clock is wrong, which otherwise one seed in 4 has
-  --wan              run only the scenario of slow links, which checks liveness
-  --jobs N           number of threads (default: one per CPU)
-  --until-violation  stop at the first failing seed
-
-Example: cargo sim --seeds 200 --from 1000";
-
-pub(crate) fn main() -> ExitCode {
-    match parse(std::env::args().skip(2)) {
-        Ok(Some(Task::Run(batch))) => report(&batch.run()),
-        Ok(Some(Task::Shrink(seed, options))) => reduce(seed, &options),
-        Ok(None) => {
-            println!("{USAGE}");
-            ExitCode::SUCCESS
-        }
-        Err(problem) => {
-            eprintln!("sim: {problem}\n\n{USAGE}");
-            ExitCode::from(2)
-        }
-    }
+/// Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network and disk
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Example: cargo sim --seed 1000 --seeds 200")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    seed: Seed,
+    /// The number of seeds
+    #[arg(long, default_value_t = 1)]
+    seeds: u64,
+    /// Minimize the failure of this seed
+    #[arg(long, value_name = "SEED")]
+    shrink: Option<u64>,
+    /// Print every event
+    #[arg(long)]
+    trace: bool,
+    /// Override the number of nodes
+    #[arg(long, value_parser = between::<u64>(1, 5))]
+    nodes: Option<u64>,
+    /// Override the number of clients
+    #[arg(long, value_parser = between::<u64>(1, 16))]
+    clients: Option<u64>,
+    /// Override auto-shrinking and its fencing method: never, bare, locks, commands
+    #[arg(long, value_name = "HOW", value_parser = survival)]
+    survival: Option<Survival>,
+    /// Disable these faults; `--without help` lists them
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = fault)]
+    without: Vec<Fault>,
+    /// Stop injecting faults after this many virtual milliseconds
+    #[arg(long)]
+    storm_ms: Option<u64>,
+    /// Run only the fork scenario: restored disks and false fence results
+    #[arg(long)]
+    forks: bool,
+    /// Run only the scenario of a state on disk, which otherwise one seed in 4 has
+    #[arg(long)]
+    database: bool,
+    /// Run only the scenario of wrong states: flipped bits and faulty builds
+    #[arg(long)]
+    disputes: bool,
+    /// Run only an upgrade to a version whose commands share entries
+    #[arg(long)]
+    sharing: bool,
+    /// Run only the scenario of the leader's duties, which otherwise one seed in 16 has
+    #[arg(long)]
+    duties: bool,
+    /// Run only the scenario in which every clock is wrong, which otherwise one seed in 4 has
+    #[arg(long)]
+    clocks: bool,
+    /// Run only the scenario of slow links, which checks liveness
+    #[arg(long)]
+    wan: bool,
+    /// The number of threads [default: one per CPU]
+    #[arg(long, value_parser = between::<usize>(1, 64))]
+    jobs: Option<usize>,
+    /// Stop at the first failing seed
+    #[arg(long)]
+    until_violation: bool,
 }
 
-enum Task {
-    Run(Batch),
-    Shrink(u64, Options),
+pub(crate) fn main(args: Args) -> ExitCode {
+    let options = Options {
+        nodes: args.nodes,
+        clients: args.clients,
+        survival: args.survival,
+        without: args.without.into_iter().collect(),
+        storm_ms: args.storm_ms,
+        only_duties: args.duties,
+        only_clocks: args.clocks,
+        only_wan: args.wan,
+        only_database: args.database,
+        only_sharing: args.sharing,
+        only_disputes: args.disputes,
+        only_forks: args.forks,
+        print_events: args.trace,
+    };
+    if let Some(seed) = args.shrink {
+        return reduce(seed, &options);
+    }
+    let first = args.seed.or_zero();
+    let end =
+        first.checked_add(args.seeds).unwrap_or_else(|| refuse("the seeds go beyond 64 bits"));
+    let mut batch = Batch::new(first..end, options);
+    batch.jobs = if args.trace { 1 } else { args.jobs.unwrap_or(batch.jobs) };
+    batch.stops_early = args.until_violation;
+    report(&batch.run())
 }
 
 fn reduce(seed: u64, options: &Options) -> ExitCode {
@@ -83,70 +128,12 @@ fn report(totals: &Totals) -> ExitCode {
     if totals.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Task>, String> {
-    let (mut first, mut count) = (0, 1);
-    let mut shrinks = false;
-    let mut batch = Batch::new([], Options::default());
-    while let Some(word) = arguments.next() {
-        match word.as_str() {
-            "--help" | "-h" => return Ok(None),
-            "--seed" => (first, count) = (number(&word, arguments.next())?, 1),
-            "--seeds" => count = number(&word, arguments.next())?,
-            "--from" => first = number(&word, arguments.next())?,
-            "--jobs" => {
-                let jobs = number_up_to(&word, arguments.next(), 64)?;
-                batch.jobs = usize::try_from(jobs).expect("at most 64");
-            }
-            "--shrink" => (first, shrinks) = (number(&word, arguments.next())?, true),
-            "--nodes" => batch.options.nodes = Some(number_up_to(&word, arguments.next(), 5)?),
-            "--clients" => batch.options.clients = Some(number_up_to(&word, arguments.next(), 16)?),
-            "--survival" => batch.options.survival = Some(survival(arguments.next())?),
-            "--without" => batch.options.without = faults(arguments.next())?,
-            "--storm-ms" => batch.options.storm_ms = Some(number(&word, arguments.next())?),
-            "--duties" => batch.options.only_duties = true,
-            "--clocks" => batch.options.only_clocks = true,
-            "--wan" => batch.options.only_wan = true,
-            "--database" => batch.options.only_database = true,
-            "--sharing" => batch.options.only_sharing = true,
-            "--disputes" => batch.options.only_disputes = true,
-            "--forks" => batch.options.only_forks = true,
-            "--until-violation" => batch.stops_early = true,
-            "--trace" => batch.options.print_events = true,
-            _ => return Err(format!("unknown argument {word:?}")),
-        }
-    }
-    if shrinks {
-        return Ok(Some(Task::Shrink(first, batch.options)));
-    }
-    let end = first.checked_add(count).ok_or("--from and --seeds go beyond 64 bits")?;
-    batch.seeds = (first..end).collect();
-    if batch.options.print_events {
-        batch.jobs = 1;
-    }
-    Ok(Some(Task::Run(batch)))
-}
-
-fn number(flag: &str, word: Option<String>) -> Result<u64, String> {
-    let word = word.ok_or_else(|| format!("{flag} needs a number"))?;
-    word.parse().map_err(|error| format!("{flag} {word:?}: {error}"))
-}
-
-fn number_up_to(flag: &str, word: Option<String>, max: u64) -> Result<u64, String> {
-    match number(flag, word)? {
-        value if (1..=max).contains(&value) => Ok(value),
-        other => Err(format!("{flag} {other}: 1 to {max}")),
-    }
-}
-
-fn survival(word: Option<String>) -> Result<Survival, String> {
-    let word = word.ok_or("--survival needs a word")?;
+fn survival(word: &str) -> Result<Survival, String> {
     let known = || Survival::ALL.map(Survival::name).join(", ");
-    Survival::named(&word).ok_or_else(|| format!("--survival {word:?} is none of {}", known()))
+    Survival::named(word).ok_or_else(|| format!("it is none of {}", known()))
 }
 
-fn faults(word: Option<String>) -> Result<BTreeSet<Fault>, String> {
-    let word = word.ok_or("--without needs faults")?;
+fn fault(word: &str) -> Result<Fault, String> {
     let known = || Fault::ALL.map(Fault::name).join(",");
-    let named = |name| Fault::named(name).ok_or_else(|| format!("{name:?} is none of {}", known()));
-    word.split(',').map(named).collect()
+    Fault::named(word).ok_or_else(|| format!("it is none of {}", known()))
 }

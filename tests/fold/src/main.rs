@@ -1,38 +1,48 @@
 //! `cargo fold`: runs many seeds, and prints those that fail.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
+#![expect(clippy::print_stdout, reason = "a program's output")]
 
 use std::{
-    env,
     panic::{self, AssertUnwindSafe},
     process::ExitCode,
 };
 
+use clap::Parser;
 use fold_generator::{Coverage, run, run_bursts};
 
-const USAGE: &str = "\
-Apply random commands to the chat state machine, and check it.
-
-  cargo fold FIRST_SEED SEEDS COMMANDS_PER_SEED
-  cargo fold 1 100 20000
-
-  --bursts         repeat a few kinds of commands in a tiny team, mostly changes of permissions
-  --until-failure  stop at the first failing seed
-
-`cargo fold-small` shrinks the large limits, so that short runs reach them.
-Each uses one CPU; start several with different seeds.";
+/// Apply random commands to the chat state machine, and check it
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo fold", arg_required_else_help = true)]
+#[command(
+    after_help = "`cargo fold-small` shrinks the large limits, so that short runs reach them. Each uses one CPU; start \
+                        several with different seeds.\n\nExample: cargo fold --seed 1 --seeds 100 --commands 20000"
+)]
+struct Args {
+    /// The seed, or the first of several
+    #[arg(long, value_name = "S", default_value_t = 0)]
+    seed: u64,
+    /// The number of seeds
+    #[arg(long, default_value_t = 1)]
+    seeds: u64,
+    /// The number of commands per seed
+    #[arg(long, default_value_t = 2_000)]
+    commands: u64,
+    /// The short form of those three
+    #[arg(num_args = 3, value_names = ["SEED", "SEEDS", "COMMANDS"], conflicts_with_all = ["seed", "seeds", "commands"])]
+    numbers: Vec<u64>,
+    /// Repeat a few kinds of commands in a tiny team, mostly changes of permissions
+    #[arg(long)]
+    bursts: bool,
+    /// Stop at the first failing seed
+    #[arg(long)]
+    until_failure: bool,
+}
 
 fn main() -> ExitCode {
-    let mut arguments: Vec<String> = env::args().skip(1).collect();
-    let [bursts, until_failure] = ["--bursts", "--until-failure"]
-        .map(|flag| arguments.extract_if(.., |it| it == flag).count() > 0);
+    let Args { seed, seeds, commands, numbers, bursts, until_failure } = Args::parse();
+    let [first, seeds, commands] = numbers.try_into().unwrap_or([seed, seeds, commands]);
     let (run, mode): (fn(u64, u64, &mut Coverage), _) =
         if bursts { (run_bursts, " --bursts") } else { (run, "") };
-    let numbers: Result<Vec<u64>, _> = arguments.iter().map(|text| text.parse()).collect();
-    let Ok(&[first, seeds, commands]) = numbers.as_deref() else {
-        eprintln!("{USAGE}");
-        return ExitCode::from(2);
-    };
     let (mut coverage, mut code) = (Coverage::default(), ExitCode::SUCCESS);
     for seed in first..first.saturating_add(seeds) {
         if panic::catch_unwind(AssertUnwindSafe(|| run(seed, commands, &mut coverage))).is_err() {

@@ -75,7 +75,7 @@ impl Simulator {
         let count = seeds.end.saturating_sub(seeds.start);
         let mut command = Command::new(&self.program);
         command
-            .args(["sim", "--until-violation", "--from", &seeds.start.to_string()])
+            .args(["sim", "--until-violation", "--seed", &seeds.start.to_string()])
             .args(["--seeds", &count.to_string()])
             .args(self.scenario)
             .env(SWITCH, mutant.unwrap_or_default());
