@@ -11,6 +11,7 @@ use std::{
 
 use tidy::{files, manual, paths, root};
 
+mod checks;
 mod layers;
 mod links;
 mod stray_files;
