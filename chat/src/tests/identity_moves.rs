@@ -90,6 +90,10 @@ fn check(kind: Link, role: Role, suspended: Suspended, has_factor: bool, has_wri
         world.send("max", "@mia", "hello").unwrap();
     }
     must(&mut world, "olga", Action::SetRegistration { registration: crate::Registration::Invite });
+    if role == Role::Owner {
+        let hash = world.state.account_known(world.id("olga")).password_hash.clone();
+        world.state.account_known_mut(max).password_hash = hash;
+    }
     must(&mut world, "olga", set_role("max", role));
     must(&mut world, "olga", suspend("max", suspended == Suspended::BeforeTheLink));
     let name = issue(&mut world, zoe, kind);
