@@ -15,10 +15,17 @@ pub(super) const NODE_CONFIG: &str = "[outbound]\nallow = [\"127.0.0.1\"]";
 pub(super) async fn run(cli: &Profiles<'_>) {
     let private = async || Json(json!({"text": "only\u{202e}you"}));
     let public = async || Json(json!({"text": "deployed", "response_type": "in_channel"}));
+    let broken = async |body: String| {
+        if body.contains("url_verification") {
+            StatusCode::OK
+        } else {
+            StatusCode::INTERNAL_SERVER_ERROR
+        }
+    };
     let routes = Router::new()
         .route("/private", post(private))
         .route("/public", post(public))
-        .route("/broken", post(async || StatusCode::INTERNAL_SERVER_ERROR));
+        .route("/broken", post(broken));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let receiver = format!("http://{}", listener.local_addr().unwrap());
     let server = tokio::spawn(async { axum::serve(listener, routes).await });
