@@ -38,7 +38,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "naming a recovery when the last voter's disk is an older copy",
         caught: Obedient("3", "LastVoterRolledBack"),
         changes: &[
-            (RUNTIME, "self.nodes().entry(node).or_default().is_rolled_back = «true»;", "false"),
+            (RUNTIME, "self.nodes().entry(node).or_default().rolled_back = «Some(held)»;", "None"),
             (ENGINE, "«site().unusable_data(true)»", "site().readmit(*id, On::Here)"),
         ],
     },
