@@ -39,6 +39,8 @@ async fn every_frame_round_trips() {
     bob.join("general").await.unwrap();
     let sent = bob.send(&outgoing(general.clone(), "one")).await.unwrap();
     bob.edit(sent.id, "two").await.unwrap();
+    // A node that has not sent the edit yet would not send it after the deletion.
+    subscriber.read_until("edited").await;
     bob.delete(sent.id).await.unwrap();
     let other = bob.send(&outgoing(general.clone(), "three")).await.unwrap();
     owner.react(other.id, "\u{1f44d}", true).await.unwrap();
