@@ -17,7 +17,7 @@ use replication::{
 };
 use serde_json::{Value, json};
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
+    cluster::{Cluster, PASSWORD},
     operator_cli::status_where,
     purging::{SETTINGS, send_until_purged},
     uploader::{Uploader, random_bytes},
@@ -122,10 +122,7 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
     let owner = cluster.client_with(&[restored], owner.token());
     send_all(&owner, "#general", "public").await;
     if checkpoints {
-        send_until_purged(&owner, "after the fork").await;
-        // A history file appears before the purge, so only the removal of a segment proves it.
-        let first = cluster.node_dir(restored).join("data/seg-00000000000000000001.wal");
-        eventually("the log is purged", async || !first.exists()).await;
+        send_until_purged(&cluster, &owner, "after the fork").await;
     }
     Forked { cluster, owner, killed_first, restored, returning }
 }

@@ -8,7 +8,7 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where, summary},
-    purging::{SETTINGS, send_until_purged},
+    purging::{SETTINGS, send_large_messages},
     workload::{general, set_up_channel},
 };
 
@@ -136,7 +136,7 @@ async fn a_disk_is_replaced_although_the_node_knows_no_current_member() {
     eventually("the logs are purged", async || {
         // Only node 1 has the settings for frequent checkpoints.
         cli.expect(0, &["cluster", "transfer", "1"]);
-        send_until_purged(&owner, "old").await;
+        send_large_messages(&owner, "old").await;
         is_purged(1) && is_purged(2)
     })
     .await;

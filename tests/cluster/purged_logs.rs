@@ -10,7 +10,7 @@ use tests::{
     cluster::{Cluster, eventually},
     corruption::verify,
     operator_cli::{Cli, status_where},
-    purging::{SETTINGS, check_same_history, long, send_until_purged, start},
+    purging::{SETTINGS, check_same_history, files, long, send_until_purged, start},
     relay::Conditions,
     wan::Wan,
     workload::outgoing,
@@ -24,14 +24,6 @@ const ERASE_WITHIN: Duration = Duration::from_secs(16);
 /// Enough small messages to fill a segment of the search index.
 const LINES: usize = 600;
 
-/// A node's data files with this prefix.
-fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
-    let data = fs::read_dir(cluster.node_dir(id).join("data")).unwrap();
-    let paths = data.map(|entry| entry.unwrap().path());
-    let is_one = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with(prefix);
-    paths.filter(is_one).collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_shows_the_progress_of_a_state_transfer() {
     let cluster = Cluster::init(PROGRAMS, 3);
@@ -41,13 +33,7 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
     let cli = Cli::logged_in(&wan.cluster, "owner");
     wan.cluster.kill(node);
     wan.owner.create_channel("long", false, None).await.unwrap();
-    // A fast sender overshoots each checkpoint, so the same messages may cause fewer of them.
-    let is_purged = |id| wan.cluster.log(id).matches("checkpoint index=").count() >= 3;
-    eventually("the logs are purged", async || {
-        send_until_purged(&wan.owner, "missed").await;
-        is_purged(leader) && is_purged(other)
-    })
-    .await;
+    send_until_purged(&wan.cluster, &wan.owner, "missed").await;
     // At this rate the transfer takes many seconds.
     wan.relay.set_between(node, &[leader, other], Conditions::new(0, 0).limited(400_000, 100));
     wan.cluster.spawn(node);
@@ -79,13 +65,13 @@ async fn a_replaced_topic_leaves_the_disk_although_nothing_is_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_start_from_their_checkpoints_and_a_lost_disk_comes_back() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
-    send_until_purged(&owner, "one").await;
-    eventually("the log is purged", async || !files(&cluster, 1, "history-").is_empty()).await;
+    send_until_purged(&cluster, &owner, "one").await;
+    assert!(!files(&cluster, 1, "history-").is_empty());
     cluster.kill_all(&[1, 2, 3]);
     for id in cluster.ids() {
         cluster.spawn(id);
     }
-    send_until_purged(&owner, "two").await;
+    send_until_purged(&cluster, &owner, "two").await;
     cluster.kill(3);
     cluster.wipe(3);
     owner.replace_node(3, None).await.unwrap();
@@ -111,7 +97,7 @@ fn file_containing(cluster: &Cluster, id: u64, needle: &[u8]) -> Option<PathBuf>
 #[tokio::test(flavor = "multi_thread")]
 async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
-    send_until_purged(&owner, "before").await;
+    send_until_purged(&cluster, &owner, "before").await;
     let send = async |text: &str| owner.send(&outgoing(long(), text)).await.unwrap().id;
     let (deleted, edited, kept) =
         (send("DELETEDTEXT").await, send("EDITEDTEXT").await, send("KEPTTEXT").await);
@@ -122,7 +108,7 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     }
     drop(lines);
     assert_eq!(owner.stream_send(&long(), rest, |_| {}).await.acknowledged, LINES as u64);
-    send_until_purged(&owner, "after").await;
+    send_until_purged(&cluster, &owner, "after").await;
     for id in cluster.ids() {
         eventually("the search index contains the message", async || {
             file_containing(&cluster, id, b"deletedtext").is_some()
@@ -155,7 +141,7 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn archive_corruption_is_repaired() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
-    send_until_purged(&owner, "rot").await;
+    send_until_purged(&cluster, &owner, "rot").await;
     cluster.converged(&owner).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
     // Skip a checkpoint's first page, which is redundant.
@@ -185,7 +171,7 @@ async fn archive_corruption_is_repaired() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_readable_checkpoint_fetches_one_before_it_starts() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
-    send_until_purged(&owner, "state").await;
+    send_until_purged(&cluster, &owner, "state").await;
     cluster.converged(&owner).await;
     for (id, prefix) in [(2, "checkpoint-"), (3, "ARCHIVE")] {
         assert_eq!(cluster.terminate(id).await, Some(0));
@@ -198,6 +184,6 @@ async fn a_node_without_a_readable_checkpoint_fetches_one_before_it_starts() {
         assert!(cluster.log(id).contains("the local history is lost"), "{}", cluster.log(id));
         check_same_history(&cluster, &owner).await;
     }
-    send_until_purged(&owner, "again").await;
+    send_until_purged(&cluster, &owner, "again").await;
     check_same_history(&cluster, &owner).await;
 }

@@ -11,12 +11,12 @@ use crate::PROGRAMS;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
     let (mut cluster, owner) = start(PROGRAMS, 3).await;
-    send_until_purged(&owner, "before").await;
+    send_until_purged(&cluster, &owner, "before").await;
     under_load(&mut cluster, &owner, "away", async |cluster, writers| {
         let leader = cluster.leader(&owner).await;
         let down_node = leader % 3 + 1;
         cluster.kill(down_node);
-        send_until_purged(&owner, "between").await;
+        send_until_purged(cluster, &owner, "between").await;
         cluster.spawn(down_node);
         cluster.ready(down_node).await;
         assert!(cluster.log(down_node).contains("state transfer complete"));

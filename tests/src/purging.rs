@@ -2,11 +2,13 @@
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
+use std::{fs, path::PathBuf};
+
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Target};
 
 use crate::{
-    cluster::{Cluster, Programs},
+    cluster::{Cluster, Programs, eventually},
     delivery::full_history,
     workload::outgoing,
 };
@@ -14,7 +16,6 @@ use crate::{
 /// A checkpoint after every few large messages, and small files.
 pub const SETTINGS: &str =
     "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
-/// Enough large messages for several checkpoints.
 const LARGE_MESSAGES: usize = 60;
 
 /// Starts a cluster whose nodes write checkpoints often.
@@ -31,8 +32,32 @@ pub fn long() -> Target {
     "#long".parse().unwrap()
 }
 
-/// Sends enough data that every log is purged.
-pub async fn send_until_purged(owner: &Client, name: &str) {
+/// A node's data files with this prefix.
+pub fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
+    let data = fs::read_dir(cluster.node_dir(id).join("data")).unwrap();
+    let paths = data.map(|entry| entry.unwrap().path());
+    let is_one = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with(prefix);
+    paths.filter(is_one).collect()
+}
+
+/// Sends until every running node has deleted the segment that has the first of these messages, and all before it.
+///
+/// No fixed amount is enough: a fast sender overshoots each checkpoint, so the same messages may cause fewer of them.
+pub async fn send_until_purged(cluster: &Cluster, owner: &Client, name: &str) {
+    owner.send(&outgoing(long(), name)).await.unwrap();
+    let running = cluster.ids().into_iter().filter(|id| cluster.is_started(*id));
+    let segments: Vec<_> = running.flat_map(|id| files(cluster, id, "seg-")).collect();
+    send_large_messages(owner, name).await;
+    let text = "x".repeat(TEXT_BYTES_MAX / 2);
+    eventually("the logs are purged", async || {
+        owner.send(&outgoing(long(), &text)).await.unwrap();
+        !segments.iter().any(|segment| segment.exists())
+    })
+    .await;
+}
+
+/// Sends enough data for a checkpoint or more.
+pub async fn send_large_messages(owner: &Client, name: &str) {
     for number in 0..LARGE_MESSAGES {
         let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
         owner.send(&outgoing(long(), text)).await.unwrap();
