@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aho_corasick::{AhoCorasick, Match};
-use chat::normalize::marks::MARKS;
+use chat::{normalize::marks::MARKS, notifications::KEYWORDS_MAX};
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::{Class, Normalized, class, is_word};
@@ -24,6 +24,19 @@ struct Patterns<Owner> {
     automaton: Option<AhoCorasick>,
     /// The owners of each pattern.
     owners: Vec<Vec<Owner>>,
+}
+
+/// Splits the value of an account's keyword preference. Older releases stored it unchecked, so it may have too many.
+pub fn split_keywords(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').take(KEYWORDS_MAX)
+}
+
+impl Keywords<()> {
+    /// Builds the set from one account's keyword preference.
+    #[must_use]
+    pub fn from_list(list: &str) -> Self {
+        Self::new(split_keywords(list).map(|keyword| ((), keyword)))
+    }
 }
 
 impl<Owner: Copy + Ord> Keywords<Owner> {

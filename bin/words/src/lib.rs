@@ -13,7 +13,7 @@ mod normalize;
 pub use self::{
     class::{Class, class, is_unspaced, is_word},
     derived_names::{closest_name, transliterated},
-    keywords::Keywords,
+    keywords::{Keywords, split_keywords},
     names::{is_name_punctuation, leading_names},
     normalize::{Normalized, Origin, normalize},
 };

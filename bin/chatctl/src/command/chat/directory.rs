@@ -42,7 +42,7 @@ impl Directory {
 
     pub(super) fn set_preference(&mut self, key: &str, value: &str) {
         if key == KEYWORDS_PREFERENCE {
-            self.keywords = Some(Keywords::new(value.split(',').map(|word| ((), word))));
+            self.keywords = Some(Keywords::from_list(value));
         } else if value.is_empty() {
             self.preferences.remove(key);
         } else {

@@ -254,13 +254,10 @@ impl Query {
                 .map(|it| it.split_ascii_whitespace().max_by_key(|word| word.len()));
             longest.map(|word| Some(needles(&Token::Phrase(word?)))).collect::<Option<Vec<_>>>()
         };
-        let needles: Option<Vec<_>> = list.split(',').map(longest_word).collect();
+        let needles: Option<Vec<_>> = words::split_keywords(list).map(longest_word).collect();
         let words = Words {
             required: needles.iter().map(|needles| needles.concat().concat()).collect(),
-            keywords: Some(KeywordList(
-                list.to_owned(),
-                words::Keywords::new(list.split(',').map(|it| ((), it))),
-            )),
+            keywords: Some(KeywordList(list.to_owned(), words::Keywords::from_list(list))),
             ..Words::default()
         };
         let filter = MessageFilter { from_us, is_joined: true, ..MessageFilter::default() };

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use chat::{AccountId, State, notifications::KEYWORDS_MAX};
+use chat::{AccountId, State};
 
 #[derive(Debug, Default)]
 pub(crate) struct Keywords {
@@ -21,7 +21,7 @@ impl Keywords {
             return;
         }
         let keywords = state.keywords().flat_map(|(account, list)| {
-            list.split(',').take(KEYWORDS_MAX).map(move |word| (account, word))
+            words::split_keywords(list).map(move |word| (account, word))
         });
         let set = Some(words::Keywords::new(keywords)).filter(|set| !set.is_empty());
         *self = Self { hash: hasher.finish(), set };

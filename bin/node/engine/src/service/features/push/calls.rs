@@ -58,7 +58,7 @@ fn has_call_link(pattern: &str, text: &str) -> bool {
 
 fn has_keyword(state: &State, account: AccountId, text: &str) -> bool {
     state.preference(account, KEYWORDS_PREFERENCE.to_owned()).is_some_and(|list| {
-        let keywords = words::Keywords::new(list.split(',').map(|word| ((), word)));
+        let keywords = words::Keywords::from_list(list);
         markdown::readings(text).iter().any(|it| !keywords.owners_in(it).is_empty())
     })
 }
