@@ -62,6 +62,12 @@ async fn link(container: &Container<'_>, start: &str) -> String {
     find().unwrap()
 }
 
+/// The commands for off-site backups work without root and without `--dir`.
+fn assert_finds_its_node(container: &Container<'_>) {
+    let (code, text) = container.holdfast(&["offsite", "off"]);
+    assert_eq!((code, text.trim()), (Some(0), "Off-site backups are off."));
+}
+
 #[tokio::test]
 async fn the_image_runs_a_single_node_and_a_compose_cluster() {
     require(Host::prerequisites());
@@ -86,6 +92,7 @@ async fn single_node(host: &Host) -> String {
     until_healthy(&node).await;
     node.chatctl(&["register", "alice", "--invite", &token]);
     node.chatctl(&["channel", "create", "general"]);
+    assert_finds_its_node(&node);
     node.chatctl(&["send", "#general", "from a single node"]);
     let confirmation =
         node.chatctl_in_zone("Asia/Kolkata", &["remind", "later", "--at", "tomorrow 9:00"]);
@@ -120,6 +127,7 @@ async fn compose_cluster(host: &Host, backup: &str) {
         until_healthy(node).await;
         node.chatctl(&["login", "alice"]);
     }
+    assert_finds_its_node(&first);
     first.chatctl(&["send", "#general", "before the kill"]);
     drop(first);
     others[0].chatctl(&["send", "#general", "after the kill"]);

@@ -246,6 +246,10 @@ impl Container<'_> {
         output(self.exec().args(&test[1..]))
     }
 
+    pub(super) fn holdfast(&self, arguments: &[&str]) -> (Option<i32>, String) {
+        output(self.exec().arg("holdfast").args(arguments))
+    }
+
     pub(super) fn chatctl(&self, arguments: &[&str]) -> String {
         succeed(self.exec().arg("chatctl").args(arguments))
     }

@@ -25,7 +25,7 @@ use crate::{
     certs::CA_KEY_FILE,
     cli::{
         args::InstallArgs,
-        container::{NODE_DIR, VOLUME},
+        container::{NODE_DIR, VOLUME, default_config},
         init,
         install::{self, BACKUP_DIR, LOG_LOCK},
         node_files::Owner,
@@ -91,6 +91,15 @@ impl Host {
         self.check_access()?;
         let file = self.etc().join("node.toml");
         Ok(file.exists().then(|| Config::read(&file)).transpose()?)
+    }
+
+    /// Returns the node for a command that only sends it requests. In a container, that needs neither root nor `--dir`.
+    pub(crate) fn running_node(&self) -> Result<Option<Config>, NodeError> {
+        let has_keys = |file: &PathBuf| File::open(file.with_file_name(SEAL_KEY_FILE)).is_ok();
+        match default_config().ok().filter(|file| self.dir.is_none() && has_keys(file)) {
+            Some(file) => Ok(Some(Config::read(&file)?)),
+            None => self.node(),
+        }
     }
 
     /// The error for a host whose node is not the requested one.

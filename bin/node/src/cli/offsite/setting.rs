@@ -121,7 +121,7 @@ pub(super) fn off(host: &Host) -> Result<(), NodeError> {
 }
 
 fn own_config(host: &Host) -> Result<Config, NodeError> {
-    host.node()?.ok_or_else(|| {
+    host.running_node()?.ok_or_else(|| {
         NodeError::Usage(format!(
             "{} has no node: run this command on a host of the cluster",
             host.etc().display()
