@@ -149,7 +149,7 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/node/web-push",
         "bin/chatctl",
         "bin/chatctl/client",
-        "bin/pem-file",
+        "bin/tls-common",
         "bin/slack-format",
         "bin/words",
     ];

@@ -35,9 +35,13 @@ impl Configs {
         let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(fs::read(dir.join("key"))?));
         let mut roots = RootCertStore::empty();
         roots.add(certificate.clone())?;
-        let server = ServerConfig::builder().with_client_cert_verifier(WebPkiClientVerifier::builder(roots.clone().into()).build()?);
+        let provider = Arc::new(tls_common::crypto_provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone().into(), Arc::clone(&provider)).build()?;
+        let server = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
+        let server = server.with_client_cert_verifier(verifier);
         let server = server.with_single_cert(vec![certificate.clone()], key.clone_key())?;
-        let client = ClientConfig::builder().with_root_certificates(roots).with_client_auth_cert(vec![certificate], key)?;
+        let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+        let client = client.with_root_certificates(roots).with_client_auth_cert(vec![certificate], key)?;
         Ok(Self { client: client.into(), server: server.into() })
     }
 

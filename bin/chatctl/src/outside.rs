@@ -3,7 +3,7 @@
 use std::{error::Error, iter, net::IpAddr, sync::Arc};
 
 use reqwest::Url;
-use rustls::{ClientConfig, RootCertStore, crypto::ring};
+use rustls::{ClientConfig, RootCertStore};
 
 use crate::ClientError;
 
@@ -11,7 +11,7 @@ use crate::ClientError;
 pub(crate) fn tls_config() -> Result<ClientConfig, ClientError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(tls_common::crypto_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| ClientError::usage(format!("cannot configure TLS: {error}")))?;
     Ok(builder.with_root_certificates(roots).with_no_client_auth())

@@ -92,7 +92,7 @@ pub(crate) fn check_client_certificate(path: &Path, name: Option<&str>) -> Resul
 /// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by the
 /// intermediates of the node's current one. Returns `None` if the node does not trust its issuer.
 pub(crate) fn trusted_chain(config: &Config, leaf_pem: &str) -> Result<Option<String>, NodeError> {
-    let current = pem_file::read(&config.tls.cert).unwrap_or_default();
+    let current = tls_common::read_pem(&config.tls.cert).unwrap_or_default();
     let current = String::from_utf8_lossy(&current);
     let intermediates = current.split_once(PEM_END).map_or("", |(_, rest)| rest.trim_start());
     let (roots, now_s) = (read_certificates(&config.tls.ca)?, unix_seconds(SystemTime::now()));
@@ -251,7 +251,7 @@ fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
 /// Reads the public key from a private key file, in any format that the transport accepts.
 pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError> {
     let invalid = |problem| NodeError::Certificate { path: path.to_path_buf(), problem };
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = tls_common::crypto_provider();
     let key = provider.key_provider.load_private_key(read_private_key(path)?);
     let key = key.map_err(|error| invalid(format!("it cannot be used: {error}")))?;
     let public = key.public_key().and_then(|public| SubjectPublicKeyInfo::from_der(&public).ok());
@@ -259,7 +259,7 @@ pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError>
 }
 
 fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
-    let pem = pem_file::read(path).map_err(NodeError::io("read", path))?;
+    let pem = tls_common::read_pem(path).map_err(NodeError::io("read", path))?;
     PrivateKeyDer::from_pem_slice(&pem).map_err(|error| NodeError::Certificate {
         path: path.to_path_buf(),
         problem: format!("not an unencrypted PEM private key: {error}"),
@@ -268,7 +268,7 @@ fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
 
 /// Reads all certificates in a file, in order. Fails if there is none.
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeError> {
-    decode_certificates(path, &pem_file::read(path).map_err(NodeError::io("read", path))?)
+    decode_certificates(path, &tls_common::read_pem(path).map_err(NodeError::io("read", path))?)
 }
 
 fn decode_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, NodeError> {

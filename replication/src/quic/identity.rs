@@ -9,7 +9,7 @@ use election::NodeId;
 use rustls_pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
-mod verify;
+pub(super) mod verify;
 
 pub(super) use verify::Credentials;
 

@@ -220,7 +220,7 @@ async fn every_pem_file_may_begin_with_a_byte_order_mark() {
         client.probe(&endpoint).await.answer.is_some_and(|answer| answer.is_ok())
     })
     .await;
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(tls_common::crypto_provider().install_default());
     assert!(served(&cluster, PUBLIC_NAME, &wildcard.root).await.is_some());
 }
 

@@ -123,6 +123,6 @@ impl Drop for Pebble {
 
 /// An HTTP client that trusts only `root`.
 pub(super) fn trusting(root: reqwest::Certificate) -> reqwest::ClientBuilder {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(tls_common::crypto_provider().install_default());
     reqwest::Client::builder().no_proxy().http1_only().tls_certs_only([root])
 }

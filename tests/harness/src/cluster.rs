@@ -502,7 +502,7 @@ fn generate_node_dirs(programs: Programs, command: &[&str], hosts: &[String], di
 /// An HTTP client that trusts one certificate authority.
 fn http_client_trusting(ca: &reqwest::Certificate) -> reqwest::Client {
     // This fails if another test in this process has already installed the crypto provider, which is fine.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(tls_common::crypto_provider().install_default());
     reqwest::Client::builder()
         .tls_certs_only([ca.clone()])
         .timeout(Duration::from_secs(5))

@@ -50,7 +50,7 @@ impl Mailpit {
         ] {
             fs::write(directory.path().join(name), text).expect("the file can be written");
         }
-        let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+        let provider = std::sync::Arc::new(tls_common::crypto_provider());
         let tls = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect("TLS");

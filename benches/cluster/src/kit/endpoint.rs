@@ -13,7 +13,7 @@ use rustls::{
         Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::ring::{cipher_suite::TLS13_AES_128_GCM_SHA256, default_provider},
+    crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use serde_json::Value;
@@ -43,7 +43,7 @@ impl Endpoint {
     /// # Errors
     /// A node's URL has no IP address.
     pub(crate) fn of(cluster: &Cluster) -> Result<Self> {
-        let mut provider = default_provider();
+        let mut provider = tls_common::crypto_provider();
         // Browsers prefer this suite.
         provider.cipher_suites = vec![TLS13_AES_128_GCM_SHA256];
         let verifier = TrustAll(provider.signature_verification_algorithms.supported_schemes());

@@ -67,7 +67,7 @@ async fn holdfast(build: &Build, conditions: Conditions, rounds: usize) -> Vec<f
 }
 
 async fn etcd(mut etcd: Etcd, rounds: usize) -> Result<Vec<f64>> {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(tls_common::crypto_provider().install_default());
     let (http, mut waits) = (reqwest::Client::builder().no_proxy().build()?, Vec::new());
     for _ in 0..rounds {
         first_put(&http, etcd.nodes[0]).await?;

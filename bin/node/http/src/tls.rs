@@ -11,7 +11,6 @@ use axum_server::tls_rustls::RustlsConfig;
 use rustls::{
     ServerConfig,
     client::verify_server_name,
-    crypto::ring::default_provider,
     server::{ClientHello, ParsedCertificate, ResolvesServerCert},
     sign::CertifiedKey,
 };
@@ -190,7 +189,7 @@ fn server_config(
     identities: &[Identity],
     resolver: ByName,
 ) -> Result<Arc<ServerConfig>, HttpError> {
-    let provider = Arc::new(default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let path = || identities.first().map(|first| first.cert.clone()).unwrap_or_default();
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -206,7 +205,7 @@ fn load_identity(Identity { cert, key }: &Identity) -> Result<Arc<CertifiedKey>,
         let path = path.clone();
         move |source| HttpError::Pem { what, path, source }
     };
-    let read = |path| pem_file::read(path).map_err(pem::Error::Io);
+    let read = |path| tls_common::read_pem(path).map_err(pem::Error::Io);
     let chain = read(cert)
         .and_then(|bytes| CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>())
         .map_err(pem("a certificate", cert))?;
@@ -217,7 +216,7 @@ fn load_identity(Identity { cert, key }: &Identity) -> Result<Arc<CertifiedKey>,
     if chain.is_empty() {
         return Err(certificate(rustls::Error::NoCertificatesPresented));
     }
-    CertifiedKey::from_der(chain, private_key, &default_provider())
+    CertifiedKey::from_der(chain, private_key, &tls_common::crypto_provider())
         .map(Arc::new)
         .map_err(certificate)
 }

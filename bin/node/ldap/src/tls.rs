@@ -10,7 +10,7 @@ use rustls::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
 };
 use tokio_rustls::TlsConnector;
@@ -27,7 +27,7 @@ pub(crate) fn connector(ca: Option<&[u8]>) -> Result<TlsConnector, String> {
         roots.add(certificate.clone()).map_err(|error| error.to_string())?;
     }
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
     let algorithms = provider.signature_verification_algorithms;
     let verifier = Verifier { listed, chains: chains.build().ok(), algorithms };

@@ -29,7 +29,7 @@ pub(crate) fn client_config(
         add_roots(&mut roots, path)
             .map_err(|problem| Error::CaFile { path: path.clone(), problem })?;
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::Setup { problem: error.to_string() })?;
@@ -37,7 +37,7 @@ pub(crate) fn client_config(
 }
 
 fn add_roots(roots: &mut RootCertStore, path: &Path) -> Result<(), String> {
-    let pem = pem_file::read(path).map_err(|error| error.to_string())?;
+    let pem = tls_common::read_pem(path).map_err(|error| error.to_string())?;
     let certificates: Vec<_> = CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|error| error.to_string())?;

@@ -306,7 +306,9 @@ mod tests {
         let host = "127.0.0.1".to_owned();
         let identity = rcgen::generate_simple_self_signed([host.clone()]).unwrap();
         let key = identity.signing_key.serialize_der().try_into().unwrap();
-        let config = rustls::ServerConfig::builder().with_no_client_auth();
+        let config =
+            rustls::ServerConfig::builder_with_provider(tls_common::crypto_provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config =
             Arc::new(config.with_single_cert(vec![identity.cert.der().clone()], key).unwrap());
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -12,9 +12,7 @@ use engine::{
 };
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use rustls::{
-    client::verify_server_name,
-    crypto::ring::{default_provider, sign::any_supported_type},
-    server::ParsedCertificate,
+    client::verify_server_name, crypto::ring::sign::any_supported_type, server::ParsedCertificate,
     sign::CertifiedKey,
 };
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName};
@@ -106,10 +104,11 @@ pub(super) fn certified_key(
     let chain = chain.iter().cloned().map(CertificateDer::from).collect();
     let private_key = PrivatePkcs8KeyDer::from(private_key.to_vec()).into();
     let name = ServerName::try_from(name).map_err(|error| error.to_string())?;
-    let checked = CertifiedKey::from_der(chain, private_key, &default_provider()).and_then(|key| {
-        verify_server_name(&ParsedCertificate::try_from(key.end_entity_cert()?)?, &name)?;
-        Ok(key)
-    });
+    let checked = CertifiedKey::from_der(chain, private_key, &tls_common::crypto_provider())
+        .and_then(|key| {
+            verify_server_name(&ParsedCertificate::try_from(key.end_entity_cert()?)?, &name)?;
+            Ok(key)
+        });
     checked.map_err(|error| error.to_string())
 }
 

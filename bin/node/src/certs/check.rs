@@ -8,7 +8,6 @@ use replication::quic::identity;
 use rustls::{
     CertificateError, RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier as _, verify_server_name},
-    crypto::ring::default_provider,
     server::{ParsedCertificate, WebPkiClientVerifier},
     sign::CertifiedKey,
 };
@@ -148,7 +147,7 @@ pub(super) fn check_chain(
     for authority in authorities {
         roots.add(authority).map_err(|error| not_a_ca(&error))?;
     }
-    let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
+    let (roots, provider) = (Arc::new(roots), Arc::new(tls_common::crypto_provider()));
     let server_verifier =
         WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
@@ -185,7 +184,9 @@ pub(super) fn check_chain(
 
 fn check_key(path: &Path, chain: Vec<CertificateDer<'static>>) -> Result<(), NodeError> {
     let key = read_private_key(path)?;
-    let Err(error) = CertifiedKey::from_der(chain, key, &default_provider()) else { return Ok(()) };
+    let Err(error) = CertifiedKey::from_der(chain, key, &tls_common::crypto_provider()) else {
+        return Ok(());
+    };
     let problem = if matches!(error, rustls::Error::InconsistentKeys(_)) {
         "it is not the key of the node's certificate: use the key and certificate from the same node directory".to_owned()
     } else {

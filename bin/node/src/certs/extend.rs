@@ -19,7 +19,7 @@ impl Authority {
         cluster: ClusterId,
         name: &str,
     ) -> Result<Option<String>, NodeError> {
-        let text = pem_file::read(file).map_err(NodeError::io("read", file))?;
+        let text = tls_common::read_pem(file).map_err(NodeError::io("read", file))?;
         let text = String::from_utf8_lossy(&text);
         for part in text.split_inclusive(PEM_END) {
             let Some(start) = part.rfind("-----BEGIN CERTIFICATE-----") else { continue };

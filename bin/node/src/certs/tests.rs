@@ -51,7 +51,7 @@ fn rustls_accepts_what_is_issued() {
     let mut roots = RootCertStore::empty();
     roots.add(read_certificates(&config.tls.ca).unwrap().remove(0)).unwrap();
     let roots = Arc::new(roots);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let certificate = read_certificates(&config.tls.cert).unwrap().remove(0);
     let servers =
         WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));

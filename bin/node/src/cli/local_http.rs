@@ -11,7 +11,6 @@ use engine::config::{Config, TlsClient};
 use rustls::{
     ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme, StreamOwned,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::ring::default_provider,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use serde_json::Value;
@@ -44,7 +43,7 @@ pub(crate) fn request(
     if config.tls.client == TlsClient::Off {
         return exchange(stream, &request);
     }
-    let tls = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+    let tls = ClientConfig::builder_with_provider(Arc::new(tls_common::crypto_provider()))
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .dangerous()
@@ -110,7 +109,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        default_provider().signature_verification_algorithms.supported_schemes()
+        tls_common::crypto_provider().signature_verification_algorithms.supported_schemes()
     }
 }
 

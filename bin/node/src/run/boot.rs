@@ -154,7 +154,7 @@ pub(super) fn deployment(config: &Config) -> Result<Deployment, NodeError> {
 
 /// Reads the CA, certificate and key for peer connections.
 pub(super) fn read_tls(config: &Config) -> Result<TlsOptions, NodeError> {
-    let read = |path: &Path| pem_file::read(path).map_err(NodeError::io("read", path));
+    let read = |path: &Path| tls_common::read_pem(path).map_err(NodeError::io("read", path));
     Ok(TlsOptions {
         ca_pem: read(&config.tls.ca)?,
         cert_pem: read(&config.tls.cert)?,

@@ -81,7 +81,7 @@ fn configure_ldap(config: &Config, ldap: &Ldap, service: &Service) -> Result<(),
     let invalid = |key: &str, problem: String| invalid(config, key, &problem);
     let password = sso_client::read_secret(&ldap.bind_password_file)
         .map_err(|error| invalid("ldap.bind_password_file", error.to_string()))?;
-    let ca = ldap.ca.as_deref().map(pem_file::read).transpose();
+    let ca = ldap.ca.as_deref().map(tls_common::read_pem).transpose();
     let ca = ca.map_err(|error| invalid("ldap.ca", error.to_string()))?;
     service
         .configure_ldap(ldap, password, ca.as_deref())
@@ -99,7 +99,7 @@ fn relay(config: &Config, email: &engine::config::Email) -> Result<smtp::Relay, 
     let credentials = credentials
         .map_err(|error| invalid("email.credentials_file", credentials_file, error.to_string()))?;
     let ca = ca_file
-        .map(|file| pem_file::read(file))
+        .map(|file| tls_common::read_pem(file))
         .transpose()
         .map_err(|error| invalid("email.ca", ca_file, error.to_string()))?;
     smtp::Relay::new(email.relay.clone(), credentials, ca.as_deref())

@@ -14,7 +14,7 @@ use rustls::{
         Resumption, WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::CryptoProvider,
+    crypto::{CryptoProvider, ring::kx_group},
     server::{
         NoServerSessionStorage, WebPkiClientVerifier,
         danger::{ClientCertVerified, ClientCertVerifier},
@@ -42,6 +42,14 @@ pub(in crate::quic) struct Credentials {
     clients: Arc<dyn ClientCertVerifier>,
 }
 
+/// The cryptography for QUIC. The server's crates have the same function, on which a library cannot depend.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange")]
+pub(in crate::quic) fn crypto_provider() -> Arc<CryptoProvider> {
+    // The default order starts with P-384, which takes many times the CPU time.
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    Arc::new(CryptoProvider { kx_groups, ..rustls::crypto::ring::default_provider() })
+}
+
 impl Credentials {
     /// Parses the certificates, and checks that they belong to this node and that peers would accept them.
     pub(in crate::quic) fn load(
@@ -49,7 +57,7 @@ impl Credentials {
         cluster: u128,
         me: NodeId,
     ) -> Result<Self, StartError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crypto_provider();
         let ca = |source| StartError::Tls { what: "CA certificate", source };
         let roots = Arc::new(roots(&tls.ca_pem).map_err(ca)?);
         let builder =

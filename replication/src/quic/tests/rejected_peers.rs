@@ -1,6 +1,6 @@
 //! Peers with a wrong identity or invalid frames are rejected, and the node keeps serving the others.
 
-use std::{net::UdpSocket, sync::Arc};
+use std::net::UdpSocket;
 
 use bytes::{BufMut, Bytes};
 use election::{NodeId, VoterId};
@@ -30,7 +30,7 @@ fn client_config_with(
 ) -> rustls::ClientConfig {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(&ca.node(3).ca_pem).unwrap()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crate::quic::identity::verify::crypto_provider();
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()

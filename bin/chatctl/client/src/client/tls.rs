@@ -4,7 +4,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use rustls::{ClientConfig, RootCertStore, crypto::ring};
+use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use crate::ClientError;
@@ -21,7 +21,7 @@ pub(crate) fn config(ca: Option<&Path>, needed: bool) -> Result<Arc<ClientConfig
         }
         None => {}
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(tls_common::crypto_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| ClientError::usage(format!("cannot configure TLS: {error}")))?
         .with_root_certificates(roots)
@@ -36,7 +36,7 @@ fn add_file(roots: &mut RootCertStore, path: &Path) -> Result<(), ClientError> {
             "pass the cluster's ca.pem with --ca, or set `ca` in the configuration",
         )
     };
-    let pem = pem_file::read(path).map_err(|error| invalid(error.to_string()))?;
+    let pem = tls_common::read_pem(path).map_err(|error| invalid(error.to_string()))?;
     let certificates: Vec<_> = CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|error| invalid(error.to_string()))?;

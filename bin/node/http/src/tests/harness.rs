@@ -59,7 +59,7 @@ pub(super) fn options() -> Options {
 
 /// Returns a client that trusts these CAs.
 pub(super) fn client(roots: rustls::RootCertStore) -> reqwest::Client {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let tls = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

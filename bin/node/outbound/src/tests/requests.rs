@@ -149,7 +149,7 @@ async fn the_proxy_receives_all_requests() {
 fn serve_tls(connections: usize) -> (u16, String) {
     let identity = rcgen::generate_simple_self_signed(["hooks.test".to_owned()]).unwrap();
     let key = identity.signing_key.serialize_der().try_into().unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_common::crypto_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -19,7 +19,8 @@ fn relay(script: impl Fn(&str, &str) -> Option<&'static str> + Send + 'static) -
     let host = "127.0.0.1".to_owned();
     let identity = rcgen::generate_simple_self_signed([host.clone()]).unwrap();
     let key = identity.signing_key.serialize_der().try_into().unwrap();
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = rustls::ServerConfig::builder_with_provider(tls_common::crypto_provider().into());
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = Arc::new(config.with_single_cert(vec![identity.cert.der().clone()], key).unwrap());
     let (listener, counts) = (TcpListener::bind("127.0.0.1:0").unwrap(), Counts::default());
     let (port, shared) = (listener.local_addr().unwrap().port(), Arc::clone(&counts));

@@ -1,6 +1,6 @@
-//! Reads certificate and key files as operators save them, for the node and the clients.
+//! Reads certificate and key files as operators save them.
 //!
-//! The PEM parser silently skips a section whose `BEGIN` does not start a line, so every such file goes through [`read`].
+//! The PEM parser silently skips a section whose `BEGIN` does not start a line, so every such file goes through [`read_pem`].
 
 use std::{fs, io, path::Path};
 
@@ -17,7 +17,7 @@ const BINARY: &str = "the file is neither PEM nor one certificate in DER: export
 ///
 /// # Errors
 /// The file cannot be read, or has another binary format.
-pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let pem = to_pem(&fs::read(path)?).map(String::into_bytes);
     pem.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, BINARY))
 }
