@@ -2,16 +2,28 @@
 
 mod pem;
 
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{
+    CryptoProvider,
+    ring::{self, kx_group},
+};
 
 pub use self::pem::read_pem;
 
-/// The cryptography for TLS. `ARCHITECTURE.md` explains why it is ring.
+/// The cryptography for a TLS server. `ARCHITECTURE.md` explains why it is ring.
+///
+/// It omits P-384, which rustls would prefer to the key share that a client has sent. That would cost every connection
+/// another round trip, and many times the CPU time.
 #[must_use]
 #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
-pub fn crypto_provider() -> CryptoProvider {
-    // The default order starts with P-384, which takes many times the CPU time.
-    let kx_groups =
-        vec![ring::kx_group::X25519, ring::kx_group::SECP256R1, ring::kx_group::SECP384R1];
+pub fn server_provider() -> CryptoProvider {
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
     CryptoProvider { kx_groups, ..ring::default_provider() }
+}
+
+/// The cryptography for everything else. A client also offers P-384, because some servers require it.
+#[must_use]
+pub fn crypto_provider() -> CryptoProvider {
+    let mut provider = server_provider();
+    provider.kx_groups.push(kx_group::SECP384R1);
+    provider
 }

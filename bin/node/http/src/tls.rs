@@ -189,7 +189,7 @@ fn server_config(
     identities: &[Identity],
     resolver: ByName,
 ) -> Result<Arc<ServerConfig>, HttpError> {
-    let provider = Arc::new(tls_common::crypto_provider());
+    let provider = Arc::new(tls_common::server_provider());
     let path = || identities.first().map(|first| first.cert.clone()).unwrap_or_default();
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -42,11 +42,11 @@ pub(in crate::quic) struct Credentials {
     clients: Arc<dyn ClientCertVerifier>,
 }
 
-/// The cryptography for QUIC. The server's crates have the same function, on which a library cannot depend.
+/// The cryptography for QUIC. It equals `tls_common::server_provider`, on which a library cannot depend.
 #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
 pub(in crate::quic) fn crypto_provider() -> Arc<CryptoProvider> {
-    // The default order starts with P-384, which takes many times the CPU time.
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    // With P-384, a handshake would take another round trip, because rustls prefers it to the key share that was sent.
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
     Arc::new(CryptoProvider { kx_groups, ..rustls::crypto::ring::default_provider() })
 }
 

@@ -59,13 +59,20 @@ pub(super) fn options() -> Options {
 
 /// Returns a client that trusts these CAs.
 pub(super) fn client(roots: rustls::RootCertStore) -> reqwest::Client {
+    reqwest::Client::builder()
+        .tls_backend_preconfigured(tls_client(roots))
+        .no_proxy()
+        .build()
+        .unwrap()
+}
+
+pub(super) fn tls_client(roots: rustls::RootCertStore) -> rustls::ClientConfig {
     let provider = Arc::new(tls_common::crypto_provider());
-    let tls = rustls::ClientConfig::builder_with_provider(provider)
+    rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_root_certificates(roots)
-        .with_no_client_auth();
-    reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build().unwrap()
+        .with_no_client_auth()
 }
 
 impl Node {

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{
     super::{HttpError, Identity, Options, Tls, bind},
-    harness::{Node, PASSWORD, TestResponse, client, options},
+    harness::{Node, PASSWORD, TestResponse, client, options, tls_client},
 };
 
 #[tokio::test]
@@ -295,5 +295,27 @@ async fn serves_tls_and_reloads_a_renewed_certificate() {
     let error = reload.reload().unwrap_err();
     assert!(error.to_string().contains("cert.pem"), "{error}");
     assert_eq!(renewed.get(&url).send().await.unwrap().status(), StatusCode::OK);
+    node.stop().await;
+}
+
+/// Like a browser, the client offers P-384 too, but sends only a key share for X25519.
+#[tokio::test]
+async fn a_tls_handshake_takes_one_round_trip() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+    let created = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    std::fs::write(&cert, created.cert.pem()).unwrap();
+    std::fs::write(&key, created.signing_key.serialize_pem()).unwrap();
+    let listener = bind(&Options { tls: Tls::Files { cert, key }, ..options() }).unwrap();
+    let address = listener.address();
+    let node = Node::on(listener);
+
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(created.cert.der().clone()).unwrap();
+    let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(tls_client(roots)));
+    let tcp = tokio::net::TcpStream::connect(address).await.unwrap();
+    let stream = connector.connect("localhost".try_into().unwrap(), tcp).await.unwrap();
+    assert_eq!(stream.get_ref().1.handshake_kind(), Some(rustls::HandshakeKind::Full));
+    drop(stream);
     node.stop().await;
 }

@@ -93,7 +93,7 @@ fn configs(token: &Token) -> Result<(ClientConfig, ServerConfig), Box<dyn std::e
     let certificate = params.self_signed(&KeyPair::try_from(&key)?)?.der().clone();
     let mut roots = RootCertStore::empty();
     roots.add(certificate.clone())?;
-    let (roots, provider) = (Arc::new(roots), Arc::new(tls_common::crypto_provider()));
+    let (roots, provider) = (Arc::new(roots), Arc::new(tls_common::server_provider()));
 
     let mut client = rustls::ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&[&TLS13])?
