@@ -114,7 +114,7 @@ pub(super) fn certified_key(
 
 /// Creates the self-signed certificate of RFC 8737.
 fn challenge_certificate(name: &str, digest: &[u8; 32]) -> Option<CertifiedKey> {
-    let key = KeyPair::generate().ok()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).ok()?;
     let mut params = CertificateParams::new([name.to_owned()]).ok()?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(digest));
     let certificate = params.self_signed(&key).ok()?;
