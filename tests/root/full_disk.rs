@@ -119,7 +119,8 @@ async fn a_full_disk_does_not_override_the_checkpoint_check() {
 
     // A restart replaces the two spare segments of each node, which frees 6 MiB for a moment. That must not reach the
     // reserve, while the three copies of the file must.
-    disk.fill_up_to(RESERVE_BYTES * 5 / 8);
+    cluster.converged(&owner).await;
+    fill_once_idle(&disk, RESERVE_BYTES * 5 / 8).await;
     status_where(&owner, "the disks are full", |status| disk_states(status) == ["low"; 3]).await;
     cli.expect(0, &["delete", large["id"].as_str().unwrap()]);
     let history = full_history(&owner, &general()).await;
@@ -371,6 +372,17 @@ fn keep_data_on(disk: &SmallDisk, node_dir: &Path, id: u64) {
     let storage =
         format!("[storage]\nsegment_bytes = {SEGMENT_BYTES}\nreserve_bytes = {RESERVE_BYTES}");
     fs::write(&file, format!("{text}\n{storage}\n")).unwrap();
+}
+
+/// Leaves exactly this much space. After a large write, the nodes go on creating spare segments for a while.
+async fn fill_once_idle(disk: &SmallDisk, free_bytes: u64) {
+    eventually("the free space stays the same", async || {
+        disk.remove_ballast();
+        disk.fill_up_to(free_bytes);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        disk.free_bytes().abs_diff(free_bytes) < SEGMENT_BYTES
+    })
+    .await;
 }
 
 /// Moves a node's data directory to the disk.
