@@ -30,6 +30,7 @@ export async function play(stage) {
   await ben.must("PATCH", "/v1/admin/users/olga", { suspended: true });
   const ann = await stage.person(1);
   await ann.signIn("ann", password);
+  await typingGoesOnAfterTheSwitcher(ann);
   await switcherFindsPeople(ann);
   await inputMethodKeepsItsKeys(ann);
   await keepsResults(ann);
@@ -54,6 +55,21 @@ async function pressWhileComposing(input) {
     // Safari ends the composition before it reports the key.
     await input.dispatchEvent("keydown", { key, keyCode: 229 });
   }
+}
+
+// The browser loses the caret only about every second time.
+async function typingGoesOnAfterTheSwitcher(ann) {
+  for (let round = 0; round < 8; round += 1) {
+    await ann.at("composer").fill("xy");
+    await ann.page.keyboard.press("ArrowLeft");
+    await ann.page.keyboard.press("Control+k");
+    await ann.at("finder-item").first().waitFor();
+    await ann.page.keyboard.press("Escape");
+    await ann.at("finder").waitFor({ state: "detached" });
+    await ann.page.keyboard.type("abc");
+    assert.equal(await ann.at("composer").inputValue(), "xabcy");
+  }
+  await ann.at("composer").fill("");
 }
 
 async function switcherFindsPeople(ann) {

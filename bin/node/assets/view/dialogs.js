@@ -17,12 +17,24 @@ export function dialog(testid, title, ...children) {
   const element = h('dialog', { 'data-testid': testid, 'aria-labelledby': id });
   const close = iconButton('close', t('close'), { class: 'icon-button close', onclick: () => element.close() });
   element.append(h('header', {}, h('h2', { id }, title), close), ...children.filter(Boolean));
-  element.addEventListener('close', () => element.remove());
+  element.addEventListener('close', () => {
+    element.remove();
+    restoreCaret();
+  });
   // A click beside it closes it.
   element.addEventListener('mousedown', (event) => event.target === element && !element.hasAttribute('closedby') && element.close());
   document.body.append(element);
   element.showModal();
   return element;
+}
+
+/** After a dialog with a text field, Chromium often returns the focus without the caret, and then ignores typing. */
+function restoreCaret() {
+  const field = document.activeElement;
+  if (!(field instanceof HTMLTextAreaElement || field instanceof HTMLInputElement)) return;
+  if (field.parentElement?.contains(getSelection()?.anchorNode ?? null)) return;
+  field.blur();
+  field.focus({ preventScroll: true });
 }
 
 /**
