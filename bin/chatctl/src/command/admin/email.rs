@@ -98,6 +98,8 @@ pub(super) fn conclude(failed: usize, all: usize) -> Result<(), ClientError> {
     Err(ClientError::Found {
         finding: Finding::PartlyRefused,
         message: format!("no mail for {failed} of {all} recipients"),
-        hint: Some("repeat the command for those only, or the others get a second mail".to_owned()),
+        hint: (failed < all).then(|| {
+            "repeat the command for those only, or the others get a second mail".to_owned()
+        }),
     })
 }

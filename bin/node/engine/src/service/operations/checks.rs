@@ -153,7 +153,8 @@ impl Service {
             found.extend(mail_queue(state.settings().email_paused, waited_us));
             found.extend(state.alert_recipients().next().is_none().then(|| {
                 let detail = "no owner has a confirmed e-mail address, so nobody gets alerts";
-                Code::NoAlertRecipient.finding(detail, "add one in your account settings")
+                Code::NoAlertRecipient
+                    .finding(detail, "an owner must add one in their account settings")
             }));
         }
         found
