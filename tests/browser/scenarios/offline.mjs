@@ -37,7 +37,11 @@ function cachedPaths(person) {
 async function cachesOnlyShell(person, build) {
   const expected = JSON.stringify({ [`holdfast-shell-${build}`]: ["/", "/assets/icon.svg"] });
   await person.page.evaluate(() => navigator.serviceWorker.ready);
-  await eventually(`the caches are ${expected}`, async () => JSON.stringify(await cachedPaths(person)) === expected);
+  const found = async () => JSON.stringify(await cachedPaths(person));
+  await eventually("the caches are as expected", async () => (await found()) === expected).catch(async (error) => {
+    assert.equal(await found(), expected);
+    throw error;
+  });
 }
 
 async function withoutNode(stage) {

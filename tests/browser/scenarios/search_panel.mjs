@@ -30,7 +30,6 @@ export async function play(stage) {
   await ben.must("PATCH", "/v1/admin/users/olga", { suspended: true });
   const ann = await stage.person(1);
   await ann.signIn("ann", password);
-  await typingGoesOnAfterTheSwitcher(ann);
   await switcherFindsPeople(ann);
   await inputMethodKeepsItsKeys(ann);
   await keepsResults(ann);
@@ -38,6 +37,7 @@ export async function play(stage) {
   await completesFilters(ann);
   await findsAFileName(ann);
   await opensAThreadReply(ann, ben, sent);
+  await typingGoesOnAfterTheSwitcher(ann);
   await returnsOnAPhone(stage);
   await ann.signOut();
   assert.equal(await ann.at("search-hit").count(), 0, "signing out leaves no results");
@@ -59,6 +59,7 @@ async function pressWhileComposing(input) {
 
 // The browser loses the caret only about every second time.
 async function typingGoesOnAfterTheSwitcher(ann) {
+  await ann.find("@ben");
   for (let round = 0; round < 8; round += 1) {
     await ann.at("composer").fill("xy");
     await ann.page.keyboard.press("ArrowLeft");
