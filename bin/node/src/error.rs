@@ -184,12 +184,14 @@ impl NodeError {
             let skip = format!("pass --skip-entry {index} to `recover`, which gives up that entry");
             return Advice::from(wording::REPORT_BUG).or(When::Lasts, skip);
         }
+        if let Self::File(FileError::Io { source, .. }) = self {
+            return wording::io_advice(source);
+        }
         // The other commands work on backups and on other nodes' directories.
         match site().own.map(|_| self) {
             Some(Self::File(FileError::Damaged { .. })) => site().unusable_data(false),
             Some(Self::Core(error)) => wording::core_advice(error),
             Some(Self::Log(error)) => wording::log_advice(error),
-            Some(Self::File(FileError::Io { source, .. })) => wording::io_advice(source),
             Some(_) | None => Advice::default(),
         }
     }

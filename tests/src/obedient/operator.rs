@@ -412,7 +412,14 @@ impl Round {
             let dir = self.hosts.all[host].dir.to_string_lossy();
             let words = Vec::from_iter(words.iter().map(|word| word.replace("DIR", &dir)));
             let ran = Ran::of(self.hosts.command(host, &words)).await;
-            assert!(ran.is_ok, "{}", ran.stderr);
+            if !ran.is_ok {
+                assert!(
+                    sentences::after_problem(ran.stderr.trim()).is_ok_and(|it| !it.is_empty()),
+                    "{}",
+                    ran.stderr
+                );
+                return Err(Refused(ran.stderr, Some(host)));
+            }
             let it = &mut self.hosts.all[host];
             (it.last_error, it.has_lost_data, it.newer_data) = (None, false, None);
         }

@@ -431,3 +431,11 @@ fn a_node_at_the_public_name_must_move_before_it_invites() {
     let Some(Command::Invite(args)) = cli.command else { panic!("not `invite`") };
     assert!(invite::command(&args).unwrap_err().to_string().contains("/help/operations/moving"));
 }
+
+#[test]
+fn a_command_that_finds_the_disk_full_says_to_free_space() {
+    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
+    let error = NodeError::io("write", std::path::Path::new("config.old-1/ca.pem"))(full);
+    let text = error.advice().after(error.to_string());
+    assert!(text.contains("Free up disk space on this host"), "{text}");
+}
