@@ -435,7 +435,7 @@ fn a_node_at_the_public_name_must_move_before_it_invites() {
 #[test]
 fn a_command_that_finds_the_disk_full_says_to_free_space() {
     let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-    let error = NodeError::io("write", std::path::Path::new("config.old-1/ca.pem"))(full);
+    let error = NodeError::io("write", Path::new("config.old-1/ca.pem"))(full);
     let text = error.advice().after(error.to_string());
     assert!(text.contains("Free up disk space on this host"), "{text}");
 }
