@@ -12,6 +12,7 @@ use instant_acme::{
     Order, OrderStatus,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use replicated_log::certificates::new_key;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::time::{sleep, timeout};
 use x509_parser::parse_x509_certificate;
@@ -136,7 +137,7 @@ impl<'a> Attempt<'a> {
         }
         let identifiers = [Identifier::Dns(self.wanted.name.clone())];
         let order = account.new_order(&NewOrder::new(&identifiers)).await?;
-        let private_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_der();
+        let private_key = new_key()?.serialize_der();
         let key = self.service.seal(Purpose::AcmeCertificateKey, &private_key)?;
         self.record.order = Some(AcmeOrder { url: order.url().to_owned(), key, challenge: None });
         // A new leader continues this order at once.

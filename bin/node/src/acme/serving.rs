@@ -10,7 +10,8 @@ use engine::{
     datadir::acme_certificate, file_error::chain, metrics::ChainSummary, seal::Purpose,
     service::Service,
 };
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension};
+use replicated_log::certificates::new_key;
 use rustls::{
     client::verify_server_name, crypto::ring::sign::any_supported_type, server::ParsedCertificate,
     sign::CertifiedKey,
@@ -114,7 +115,7 @@ pub(super) fn certified_key(
 
 /// Creates the self-signed certificate of RFC 8737.
 fn challenge_certificate(name: &str, digest: &[u8; 32]) -> Option<CertifiedKey> {
-    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).ok()?;
+    let key = new_key().ok()?;
     let mut params = CertificateParams::new([name.to_owned()]).ok()?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(digest));
     let certificate = params.self_signed(&key).ok()?;
