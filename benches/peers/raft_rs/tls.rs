@@ -35,7 +35,7 @@ impl Configs {
         let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(fs::read(dir.join("key"))?));
         let mut roots = RootCertStore::empty();
         roots.add(certificate.clone())?;
-        let provider = Arc::new(tls_common::crypto_provider());
+        let provider = Arc::new(tls_common::server_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone().into(), Arc::clone(&provider)).build()?;
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
         let server = server.with_client_cert_verifier(verifier);
