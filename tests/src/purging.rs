@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, sync::LazyLock};
 
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Target};
@@ -17,6 +17,7 @@ use crate::{
 pub const SETTINGS: &str =
     "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
 const LARGE_MESSAGES: usize = 60;
+static LARGE_TEXT: LazyLock<String> = LazyLock::new(|| "x".repeat(TEXT_BYTES_MAX / 2));
 
 /// Starts a cluster whose nodes write checkpoints often.
 pub async fn start(programs: Programs, count: usize) -> (Cluster, Client) {
@@ -48,9 +49,8 @@ pub async fn send_until_purged(cluster: &Cluster, owner: &Client, name: &str) {
     let running = cluster.ids().into_iter().filter(|id| cluster.is_started(*id));
     let segments: Vec<_> = running.flat_map(|id| files(cluster, id, "seg-")).collect();
     send_large_messages(owner, name).await;
-    let text = "x".repeat(TEXT_BYTES_MAX / 2);
     eventually("the logs are purged", async || {
-        owner.send(&outgoing(long(), &text)).await.unwrap();
+        owner.send(&outgoing(long(), &*LARGE_TEXT)).await.unwrap();
         !segments.iter().any(|segment| segment.exists())
     })
     .await;
@@ -59,7 +59,7 @@ pub async fn send_until_purged(cluster: &Cluster, owner: &Client, name: &str) {
 /// Sends enough data for a checkpoint or more.
 pub async fn send_large_messages(owner: &Client, name: &str) {
     for number in 0..LARGE_MESSAGES {
-        let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
+        let text = format!("{name} {number} {}", *LARGE_TEXT);
         owner.send(&outgoing(long(), text)).await.unwrap();
     }
 }
