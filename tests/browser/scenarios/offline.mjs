@@ -22,22 +22,23 @@ export async function play(stage) {
 /** Returns the build id of the page that is loaded. */
 const loadedBuild = (person) => person.page.locator('meta[name="holdfast-page"]').getAttribute("content");
 
-/** Returns the paths in each of the origin's caches. */
-function cachedPaths(person) {
-  return person.page.evaluate(async () => {
+/** Returns the paths in each of the origin's caches. Only `current` is opened, because that would recreate a deleted one. */
+function cachedPaths(person, current) {
+  return person.page.evaluate(async (opened) => {
     const paths = {};
     for (const cacheName of await caches.keys()) {
-      const requests = await (await caches.open(cacheName)).keys();
+      const requests = cacheName === opened ? await (await caches.open(cacheName)).keys() : [];
       paths[cacheName] = requests.map(({ url }) => url.replace(location.origin, "")).sort();
     }
     return paths;
-  });
+  }, current);
 }
 
 async function cachesOnlyShell(person, build) {
-  const expected = JSON.stringify({ [`holdfast-shell-${build}`]: ["/", "/assets/icon.svg"] });
+  const current = `holdfast-shell-${build}`;
+  const expected = JSON.stringify({ [current]: ["/", "/assets/icon.svg"] });
   await person.page.evaluate(() => navigator.serviceWorker.ready);
-  const found = async () => JSON.stringify(await cachedPaths(person));
+  const found = async () => JSON.stringify(await cachedPaths(person, current));
   await eventually("the caches are as expected", async () => (await found()) === expected).catch(async (error) => {
     assert.equal(await found(), expected);
     throw error;
