@@ -151,10 +151,11 @@ async fn send(
         skip(user, &format!("{email} is matched by name only; check it, and add --trust-names"));
     }
     let count = recipients.len();
+    let addresses = if count == 1 { "address" } else { "addresses" };
     if may_ask
         && users.is_empty()
         && count > 0
-        && !confirm_yes(&format!("Mail claim links to {count} addresses?"))?
+        && !confirm_yes(&format!("Mail claim links to {count} {addresses}?"))?
     {
         return Err(ClientError::usage("no links were mailed"));
     }

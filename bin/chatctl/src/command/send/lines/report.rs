@@ -48,11 +48,11 @@ pub(super) fn summary(to: &Target, end: &StreamEnd, written: &Written, took: Dur
         0 => String::new(),
         lines => format!("; {lines} more were sent by an earlier run"),
     };
-    format!(
-        "{} messages sent to {to} in {:.1} s{ids}{reconnects}{skipped}",
-        end.summary.acknowledged,
-        took.as_secs_f64(),
-    )
+    let messages = match end.summary.acknowledged {
+        1 => "1 message".to_owned(),
+        count => format!("{count} messages"),
+    };
+    format!("{messages} sent to {to} in {:.1} s{ids}{reconnects}{skipped}", took.as_secs_f64())
 }
 
 /// Returns the command's result. A failure of the stream takes precedence over `other`, an input or output error.
@@ -93,6 +93,7 @@ pub(super) fn conclude(
     }
     let before = match position - 1 {
         0 => String::new(),
+        1 => " (the message before it was sent)".to_owned(),
         before => format!(" (the {before} messages before it were sent)"),
     };
     let message = format!("line {line} of stdin: {error}{before}");
