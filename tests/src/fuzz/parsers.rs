@@ -2,7 +2,10 @@
 //! valid encoding, every accepted input must encode back to the same bytes.
 
 use bytes::{Bytes, BytesMut};
-use chat::{AccountId, Action, Body, Command, Login, Register, RequestId, SessionId, Target as To};
+use chat::{
+    AccountId, Action, Body, Command, Login, Register, RequestId, SessionId, Target as To,
+    batch::Part,
+};
 use election::{EntryId, Index, Mode, NodeId, StoreId, Term, VoterId};
 use replication::{
     ClusterConfig, Member, Message,
@@ -114,7 +117,8 @@ pub(super) const COMMAND: Target = Target {
         true
     },
     seeds: command_seeds,
-    allocation_max: |len| 64 * len + 4096,
+    // Capacity is reserved for a list's declared length, if the input has a byte for each item. Parts are the largest.
+    allocation_max: |len| size_of::<Part>() * len + 4096,
     rounds: 60_000,
 };
 
