@@ -74,6 +74,11 @@ fn a_tab_after_code_in_a_heading_is_not_part_of_the_code() {
 }
 
 #[test]
+fn code_keeps_an_escaped_backtick_at_its_end() {
+    assert_inline(&[("`a\u{206e}``", "<Code a`>"), ("``\u{206e}``` b", "<Code `> b")]);
+}
+
+#[test]
 fn a_table_rule_needs_a_dash_in_every_cell() {
     assert_eq!(plain_text(&parsed("a|b\n-|:")), "a|b\n-|:");
 }

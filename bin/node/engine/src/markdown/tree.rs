@@ -6,7 +6,12 @@ use std::ops::Range;
 
 use pulldown_cmark::{Alignment, Event, Options, Parser, Tag};
 
-use super::{DEPTH_MAX, Kind, NODES_MAX, Node, append, blocks::Group, links, mask::masked};
+use super::{
+    DEPTH_MAX, Kind, NODES_MAX, Node, append,
+    blocks::{Group, run_length},
+    links,
+    mask::masked,
+};
 
 /// Parses one group of lines. Returns `None` if it is nested too deeply or has too many nodes.
 pub(super) fn build(text: &str, group: Group) -> Option<Vec<Node>> {
@@ -71,10 +76,12 @@ impl Builder<'_> {
         let source = self.take_to(end)?.to_owned();
         let children = &mut self.open.last_mut()?.node.children;
         if is_code {
-            let code = source.trim_matches('`');
-            let ticks = Node::leaf(Kind::Markup, source.get(..(source.len() - code.len()) / 2)?);
-            let parts = vec![ticks.clone(), Node::leaf(Kind::Text, code), ticks];
-            children.push(Node::parent(Kind::Code, parts));
+            // The code itself may end with an escaped backtick, so only the opening run gives the length of both.
+            let (opening, rest) = source.split_at(run_length(&source, '`'));
+            let (code, closing) = rest.split_at_checked(rest.len().checked_sub(opening.len())?)?;
+            let parts = [(Kind::Markup, opening), (Kind::Text, code), (Kind::Markup, closing)];
+            let parts = parts.map(|(kind, text)| Node::leaf(kind, text));
+            children.push(Node::parent(Kind::Code, parts.into()));
         } else {
             append(children, Kind::Text, &source);
         }
