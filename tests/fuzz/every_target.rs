@@ -55,8 +55,6 @@ fn corpus_and_its_mutations_break_no_parser() {
 
 /// Runs a target on its corpus and on mutations of it. Returns the number of accepted mutations.
 fn try_all(target: &Target) -> usize {
-    // Run one-time initialization now, so that its allocations are not charged to an input.
-    (target.run)(&[]);
     let seeds = (target.seeds)().into_iter().map(|seed| ("a seed".to_owned(), seed));
     let inputs: Vec<_> = seeds.chain(corpus(target)).collect();
     for (name, input) in &inputs {

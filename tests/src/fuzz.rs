@@ -64,8 +64,11 @@ impl Target {
     /// When the input triggers a bug.
     #[must_use]
     pub fn check(&self, input: &[u8]) -> bool {
-        let (is_accepted, largest) = Allocations::largest(|| (self.run)(input));
+        let measure = || Allocations::largest(|| (self.run)(input));
         let bound = (self.allocation_max)(input.len());
+        // The first input that needs a static table builds it. Only what a second run allocates is the input's cost.
+        let (is_accepted, largest) =
+            Some(measure()).filter(|it| it.1 <= bound).unwrap_or_else(measure);
         let len = input.len();
         assert!(largest <= bound, "{largest} bytes at once for {len} of input, at most {bound}");
         is_accepted

@@ -29,11 +29,7 @@ fn target() -> &'static Target {
     TARGET.get_or_init(|| {
         let name = std::env::var("FUZZ_TARGET").expect("FUZZ_TARGET names a target");
         let target = TARGETS.iter().find(|target| target.name == name);
-        let target = target.unwrap_or_else(|| panic!("no target {name}"));
-        // Run one-time initialization now, so that its allocations are not charged to an input.
-        let _accepted = (target.run)(&[]);
-        drop((target.seeds)());
-        target
+        target.unwrap_or_else(|| panic!("no target {name}"))
     })
 }
 

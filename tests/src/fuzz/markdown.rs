@@ -8,8 +8,6 @@ pub(super) const TARGET: Target = Target {
     name: "markdown",
     run,
     seeds: || {
-        // The first unknown emoji name builds a table, which must not count as the allocation of an input.
-        drop(markdown::parse(":no_such_emoji:", &mut |_| true));
         [
             "**Note:** _a_ ~~b~~ `c` @ann #ops :smile: https://example.org/a_(b), [x](https://example.org)",
             "# Plan\n> quote\n- [x] one\n  1. two\n\n```rust\nlet x = 1;\n```",
