@@ -223,6 +223,22 @@ async fn the_certificate_is_renewed_and_replaced_after_the_seal_key_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_not_caught_up_reports_no_error() {
+    let pebble = Pebble::prepare().await;
+    let mut cluster = create(&pebble, pebble.address, &["init"], 3, 1);
+    cluster.spawn(1);
+    let token = fs::read_to_string(cluster.node_dir(1).join("metrics.token")).unwrap();
+    let (api, mut metrics) = (cluster.api(1).with_token(token.trim()), String::new());
+    eventually("the node has an ACME status", async || {
+        let Ok(response) = api.request("GET /metrics").send().await else { return false };
+        metrics = response.text().await.unwrap();
+        metrics.contains("\nholdfast_acme_enabled 1\n")
+    })
+    .await;
+    assert!(metrics.contains("\nholdfast_acme_error 0\n"), "{metrics}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_authority_that_is_down_or_refuses_is_reported_and_retried() {
     let mut pebble = Pebble::prepare().await;
     let mut cluster = create(&pebble, pebble.address, &["init"], 1, 1);

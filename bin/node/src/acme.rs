@@ -85,7 +85,8 @@ impl Acme {
         loop {
             let record = self.service.acme_record();
             let serving_problem = self.serving.update(&record).await.err();
-            let obstacle = self.obstacle();
+            // A node that is catching up still has an old feature level and old keys, which need no correction.
+            let obstacle = self.service.readiness().ok().and_then(|()| self.obstacle());
             // Nodes disagree about the key for a moment after every start, so the log reports only lasting problems.
             if serving_problem != logged {
                 if let Some(reason) = &serving_problem {
