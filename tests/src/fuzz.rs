@@ -66,9 +66,11 @@ impl Target {
     pub fn check(&self, input: &[u8]) -> bool {
         let measure = || Allocations::largest(|| (self.run)(input));
         let bound = (self.allocation_max)(input.len());
-        // The first input that needs a static table builds it. Only what a second run allocates is the input's cost.
-        let (is_accepted, largest) =
-            Some(measure()).filter(|it| it.1 <= bound).unwrap_or_else(measure);
+        let (mut is_accepted, mut largest) = measure();
+        if largest > bound {
+            // The first input that needs a static table builds it. Only what a second run allocates is its own cost.
+            (is_accepted, largest) = measure();
+        }
         let len = input.len();
         assert!(largest <= bound, "{largest} bytes at once for {len} of input, at most {bound}");
         is_accepted
