@@ -11,7 +11,7 @@ use super::{
 
 /// Starts a node with an owner and `#general`, and returns the owner's token.
 pub(super) async fn start_with_owner() -> (Node, String) {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let owner = json!({"name": "olga", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
     let token = owner.json["token"].as_str().unwrap().to_owned();

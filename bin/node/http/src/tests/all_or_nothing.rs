@@ -38,7 +38,7 @@ struct Team {
 
 impl Team {
     async fn at(level: u16) -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         connect_outbox(&node);
         let password_hash = PASSWORD_HASH.get_or_init(hash_password).await;
         for (name, invite) in [("ann", Some(token_hash(OWNER_TOKEN))), ("bob", None), ("gus", None)]

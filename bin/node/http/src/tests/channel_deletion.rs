@@ -131,7 +131,6 @@ async fn a_send_retried_after_its_channel_was_deleted_gets_its_first_outcome() {
 async fn a_request_with_an_id_spares_another_channel_that_has_taken_the_name() {
     const PATH: &str = "/v1/channels/general";
     let (node, olga) = start_with_owner().await;
-    node.core.set_feature_level(chat::limits::NEWEST_LEVEL);
     let shown = node.get(PATH, &olga).await.json["id"].clone();
     node.write(&olga, "PATCH /v1/channels/general", json!({"name": "old"})).await;
     node.post("/v1/channels", &olga, json!({"name": "general"})).await;

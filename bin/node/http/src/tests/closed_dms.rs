@@ -7,7 +7,7 @@ use super::harness::{Node, recv_frame, two_users};
 
 #[tokio::test]
 async fn a_closed_dm_is_marked_on_every_device_until_its_next_message() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.register("cat").await;
     let group = node.write(&ann, "POST /v1/groups", json!({"users": ["bob", "cat"]})).await;

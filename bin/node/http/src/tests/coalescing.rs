@@ -27,7 +27,7 @@ struct Team {
 
 impl Team {
     async fn of(members: usize) -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         let (ann, bob) = two_users(&node).await;
         node.write(&ann, "POST /v1/channels", json!({"name": "all"})).await;
         let crowd: Vec<_> = (2..members).map(|number| format!("user{number}")).collect();

@@ -9,7 +9,7 @@ use super::harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse};
 
 #[tokio::test]
 async fn a_failed_confirmation_is_a_503_only_if_it_ended_no_gap() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let ann = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json;
     let confirm = || {
@@ -32,7 +32,7 @@ async fn a_failed_confirmation_is_a_503_only_if_it_ended_no_gap() {
 #[tokio::test]
 async fn a_node_confirms_only_the_time_that_the_owner_has_seen() {
     const PATH: &str = "/v1/admin/cluster/confirm-time";
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let ann = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json;
     let (ann, clock) = (ann["token"].as_str().unwrap(), &node.core.clock);

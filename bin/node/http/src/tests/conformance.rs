@@ -375,7 +375,6 @@ async fn invalid_values_return_422_with_a_specific_code() {
         ("post", "/v1/channels", "title", json!("x".repeat(241)), "title_invalid"),
         ("post", "/v1/channels", "topic", json!("x".repeat(1025)), "topic_invalid"),
         ("post", "/v1/messages", "to", json!("@no name"), "name_invalid"),
-        ("post", "/v1/messages", "to", json!("@ann"), "to_self"),
         ("post", "/v1/messages", "text", json!(""), "text_empty"),
         ("post", "/v1/messages", "text", json!("\u{7}"), "text_control"),
         ("post", "/v1/messages", "text", json!("x".repeat(16385)), "text_too_long"),

@@ -53,7 +53,7 @@ struct Team {
 
 impl Team {
     async fn start() -> Self {
-        let (node, (stop, stopped)) = (Node::at_newest_level(), watch::channel(false));
+        let (node, (stop, stopped)) = (Node::start(), watch::channel(false));
         let outbox = connect_outbox(&node);
         let options = engine::service::DutyOptions {
             mail_delay: Some(Duration::from_millis(100)),
@@ -263,7 +263,7 @@ async fn test_mails_are_limited() {
 
 #[tokio::test]
 async fn without_a_relay_nothing_is_offered_or_queued() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let ann = node.register("ann").await;
     assert_eq!(node.get("/v1/setup", &ann).await.json.get("email"), None);
     let address = Some(json!({"email": "ann@example.org"}));

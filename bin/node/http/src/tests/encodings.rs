@@ -308,7 +308,7 @@ async fn compressed_body_is_rejected_with_accept_encoding() {
 
 #[tokio::test]
 async fn long_lists_are_compressed_and_other_responses_are_not() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, _) = two_users(&node).await;
     let get = async |path: &str, codings: &str| {
         let request = node.request(Method::GET, path).bearer_auth(&ann);

@@ -45,7 +45,7 @@ pub(super) async fn enroll(node: &Node, token: &str) {
 
 /// Returns a node that requires a second factor, a session of an admin who has none, and that admin's API token.
 async fn start() -> (Node, String, String) {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let token = |json: Value| json["token"].as_str().unwrap().to_owned();
     let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let ann = token(node.call(Method::POST, "/v1/register", None, Some(owner)).await.json);

@@ -78,7 +78,7 @@ impl Unpacked {
 
 impl Team {
     async fn start() -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let ann = owner.json["token"].as_str().unwrap().to_owned();

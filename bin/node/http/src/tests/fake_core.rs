@@ -64,11 +64,11 @@ struct Leaderless {
     proposals: AtomicBool,
 }
 
-/// Starts a service with no data. With `has_level`, its log begins with a configuration of the newest feature level,
-/// so the fold applies that level's rules; otherwise the fold applies the rules of the first release.
-pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
+/// Starts a service with no data. Its log begins with a configuration of the newest feature level, so the fold applies
+/// that level's rules.
+pub(super) fn start(limits: &Limits) -> (Service, FakeCore) {
     let dir = tempfile::tempdir().unwrap();
-    let log = open(&dir, has_level);
+    let log = open(&dir);
     let store = test_log::store(dir.path(), &log);
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
@@ -203,14 +203,10 @@ impl Drop for FakeCore {
     }
 }
 
-fn open(dir: &TempDir, has_level: bool) -> Log {
+fn open(dir: &TempDir) -> Log {
     let mut log = test_log::create(dir.path(), test_log::options());
-    let first = if has_level {
-        Entry::new(1, TERM, EntryKind::Config, leader_status().config.encode().into())
-    } else {
-        Entry::new(1, TERM, EntryKind::NoOp, Bytes::new())
-    };
-    append(&mut log, first);
+    let config = leader_status().config.encode();
+    append(&mut log, Entry::new(1, TERM, EntryKind::Config, config.into()));
     log
 }
 

@@ -27,7 +27,7 @@ async fn follow_rich(node: &Node, token: &str) -> Socket {
 
 #[tokio::test]
 async fn every_read_of_messages_has_the_tree_only_on_request() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, _bob) = two_users(&node).await;
     let id = node.send(&ann, "@bob", BOLD).await;
     for mark in ["pin", "saved"] {
@@ -54,7 +54,7 @@ async fn every_read_of_messages_has_the_tree_only_on_request() {
 
 #[tokio::test]
 async fn each_subscriber_gets_its_own_format() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, _bob) = two_users(&node).await;
     node.post("/v1/channels", &ann, json!({"name": "ops"})).await;
     let (mut plain, mut rich) = (node.follow(&ann, None).await.0, follow_rich(&node, &ann).await);
@@ -72,7 +72,7 @@ async fn each_subscriber_gets_its_own_format() {
 
 #[tokio::test]
 async fn a_name_added_by_an_edit_is_neither_notified_nor_highlighted() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, _bob) = two_users(&node).await;
     let path = format!("/v1/messages/{}", node.send(&ann, "@bob", "hi...@bob").await);
     node.call(Method::PATCH, &path, Some(&ann), Some(json!({"text": "@bob @all"}))).await;
@@ -84,7 +84,7 @@ async fn a_name_added_by_an_edit_is_neither_notified_nor_highlighted() {
 
 #[tokio::test]
 async fn code_is_highlighted_only_for_readers_of_an_undeleted_message() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let eve = node.register("eve").await;
     let message = format!(

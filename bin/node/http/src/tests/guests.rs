@@ -24,7 +24,7 @@ fn token_of(response: &super::harness::TestResponse) -> String {
 
 /// A team that requires invites, with the owner Ann and the guest Gus in `#project`.
 async fn team(until: Option<jiff::Timestamp>) -> (Node, String, String) {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
     let ann = token_of(&register(&node, "ann", &json!(OWNER_TOKEN)).await);
     node.write(&ann, "POST /v1/channels", json!({"name": "project"})).await;

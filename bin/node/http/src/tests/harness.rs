@@ -84,24 +84,11 @@ impl Node {
         Self::on(bind(options).unwrap())
     }
 
-    /// A node whose fold applies the rules of the newest feature level.
-    pub(super) fn at_newest_level() -> Self {
-        Self::at_newest_level_with(&options())
-    }
-
-    pub(super) fn at_newest_level_with(options: &Options) -> Self {
-        Self::serve(bind(options).unwrap(), true)
-    }
-
     pub(super) fn on(listener: Listener) -> Self {
-        Self::serve(listener, false)
-    }
-
-    fn serve(listener: Listener, has_level: bool) -> Self {
         let address = listener.address();
         let limits = listener.options().limits;
         let (shutdown, stop) = watch::channel(false);
-        let (service, core) = super::fake_core::start(&limits, has_level);
+        let (service, core) = super::fake_core::start(&limits);
         let served = tokio::spawn(listener.serve(service.clone(), stop));
         Self {
             service,

@@ -24,7 +24,7 @@ async fn open_page(node: &Node, token: &str) -> Socket {
 
 #[tokio::test]
 async fn tokens_are_logged_only_without_a_seal_key_or_the_feature_level() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let login = node.register("ann").await;
     for (has_key, level, entries) in
         [(false, LEVEL_14, 2), (true, LEVEL_14 - 1, 2), (true, LEVEL_14, 0)]
@@ -45,7 +45,7 @@ async fn tokens_are_logged_only_without_a_seal_key_or_the_feature_level() {
 
 #[tokio::test]
 async fn a_marker_with_an_index_reaches_other_devices_and_yields_to_marking_as_unread() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let id = node.send(&ann, "@bob", "hello").await;
     let marker = json!({"upto": 1, "as_of": id});

@@ -16,7 +16,7 @@ struct Import {
 
 impl Import {
     async fn begin() -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let owner = owner.json["token"].as_str().unwrap().to_owned();

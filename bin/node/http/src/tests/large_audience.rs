@@ -61,7 +61,7 @@ impl Subscriber {
 
 #[tokio::test]
 async fn subscribers_wait_in_the_backlog_exactly_above_the_limit() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let cy = node.register("cy").await;
     node.write(&ann, "POST /v1/channels", json!({"name": "all"})).await;

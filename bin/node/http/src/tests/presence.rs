@@ -73,7 +73,7 @@ async fn private_channel() -> (Node, [String; 3]) {
 
 #[tokio::test]
 async fn watchers_get_the_current_presence_and_its_changes_without_a_leader() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let (mut watcher, _) = node.follow(&ann, None).await;
     watch(&mut watcher, &["Bob", "nobody", "not a name"]).await;

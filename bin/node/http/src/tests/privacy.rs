@@ -85,7 +85,7 @@ async fn add_user(node: &Node, name: &str, invite: Option<&str>) {
 async fn start_node(private: bool) -> Node {
     let mut options = options();
     options.limits.requests_per_s = 0;
-    let node = Node::at_newest_level_with(&options);
+    let node = Node::with(&options);
     node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
     node.core.report();
     add_user(&node, "ann", Some(OWNER_TOKEN)).await;

@@ -192,7 +192,7 @@ async fn saved_messages_are_private() {
 
 #[tokio::test]
 async fn reactions_to_own_messages_are_listed_while_those_are_readable() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = super::harness::two_users(&node).await;
     let id = node.send(&ann, "@bob", "**done**").await;
     node.write(&bob, &format!("PUT /v1/messages/{id}/reactions/%F0%9F%91%8D"), json!(null)).await;

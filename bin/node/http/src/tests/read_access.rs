@@ -258,7 +258,7 @@ struct Team {
 
 impl Team {
     async fn start(is_private: bool) -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;

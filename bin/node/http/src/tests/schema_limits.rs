@@ -65,7 +65,7 @@ struct Probe {
 
 impl Probe {
     async fn start() -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         super::email::connect_outbox(&node);
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;

@@ -29,7 +29,7 @@ async fn found(node: &Node, token: &str, query: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn operators_and_content_filters_select_messages() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.send(&ann, "@bob", "deploy staging").await;
     node.send(&bob, "@ann", "deploy https://example.org").await;
@@ -110,7 +110,7 @@ async fn file_names_are_found_with_and_without_the_index() {
 
 #[tokio::test]
 async fn an_emoji_finds_its_shortcode_and_is_marked_in_the_excerpt() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.send(&ann, "@bob", "go :rocket:").await;
     let page = node.get("/v1/search?q=go+🚀", &bob).await;

@@ -49,7 +49,7 @@ async fn settings_support_partial_updates_and_require_permission() {
 
 #[tokio::test]
 async fn only_owners_change_the_policies_and_a_rejection_changes_nothing() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     let owner = owner.json["token"].as_str().unwrap().to_owned();
@@ -90,7 +90,7 @@ async fn only_owners_change_the_policies_and_a_rejection_changes_nothing() {
 
 #[tokio::test]
 async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json;
     let (ann, bob) = (owner["token"].as_str().unwrap(), &node.register("bob").await);
@@ -137,7 +137,7 @@ async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
 
 #[tokio::test]
 async fn a_job_title_counts_characters_and_each_profile_error_names_only_its_field() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let bob = node.register("bob").await;
     let title = "\u{436}".repeat(chat::profiles::about::JOB_TITLE_CHARS_MAX);
     let me = node.write(&bob, "PATCH /v1/me", json!({"job_title": title})).await;
@@ -162,7 +162,7 @@ async fn a_job_title_counts_characters_and_each_profile_error_names_only_its_fie
 
 #[tokio::test]
 async fn a_command_that_no_node_could_decode_is_not_proposed() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (bob, status) = (node.register("bob").await, "x".repeat(chat::limits::COMMAND_BYTES_MAX));
     let response = node.call(Method::PATCH, "/v1/me", Some(&bob), Some(json!({"status": status})));
     assert_eq!(response.await.code(), "too_large");
@@ -171,7 +171,7 @@ async fn a_command_that_no_node_could_decode_is_not_proposed() {
 
 #[tokio::test]
 async fn only_an_owner_can_forbid_snapshots_on_devices() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     let (owner, bob) = (owner.json["token"].as_str().unwrap(), node.register("bob").await);

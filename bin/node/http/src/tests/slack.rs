@@ -27,7 +27,7 @@ struct Team {
 
 impl Team {
     async fn start(private: bool) -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
         node.core.report();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});

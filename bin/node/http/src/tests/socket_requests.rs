@@ -44,7 +44,7 @@ fn rejection(result: &Value) -> (u64, &str) {
 
 #[tokio::test]
 async fn response_equals_the_http_response() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.send(&bob, "@ann", "<b>\"hello\"</b>").await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -66,7 +66,7 @@ async fn response_equals_the_http_response() {
 
 #[tokio::test]
 async fn other_routes_and_headers_are_referred_to_http() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let ann = node.register("ann").await;
     let (mut socket, _) = node.follow(&ann, None).await;
     let mut with_cookie = frame(0, &ann, "POST /v1/token");
@@ -87,7 +87,7 @@ async fn other_routes_and_headers_are_referred_to_http() {
 
 #[tokio::test]
 async fn request_needs_its_own_token_and_current_permissions() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.write(&ann, "POST /v1/channels", json!({"name": "board", "private": true})).await;
     node.write(&ann, "POST /v1/channels/board/invites", json!({"user": "bob"})).await;
@@ -110,7 +110,7 @@ async fn request_needs_its_own_token_and_current_permissions() {
 
 #[tokio::test]
 async fn write_outlives_its_socket_and_is_not_repeated_by_a_retry_over_http() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let id = node.send(&bob, "@ann", "hello").await;
     let (message, key) = (format!("/v1/messages/{id}"), fresh_key());
@@ -160,7 +160,7 @@ async fn socket_is_not_read_while_the_maximum_of_requests_is_in_flight() {
 
 #[tokio::test]
 async fn response_above_the_size_limit_is_referred_to_http() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.send_many(&bob, "@ann", (0..16).map(|_| "a".repeat(15_500))).await;
     let edit = format!("PATCH /v1/messages/{}", node.send(&bob, "@ann", "a").await);

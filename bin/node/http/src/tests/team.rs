@@ -10,7 +10,7 @@ use super::harness::{
 
 /// A node on which Ann registered as a member and then used the owner link, and Bob is a member.
 async fn team() -> (Node, String, String) {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let setup = async || node.call(Method::GET, "/v1/setup", None, None).await.json;
     assert_eq!(
@@ -75,7 +75,7 @@ async fn admins_rename_the_team() {
 
 #[tokio::test]
 async fn sessions_name_their_device() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
     let mut token = String::new();
     for (path, user_agent) in
@@ -94,7 +94,7 @@ async fn sessions_name_their_device() {
 
 #[tokio::test]
 async fn users_are_found_by_the_beginnings_of_their_names_and_job_titles() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     node.write(
         &ann,
@@ -125,7 +125,7 @@ async fn users_are_found_by_the_beginnings_of_their_names_and_job_titles() {
 
 #[tokio::test]
 async fn presence_is_listed_in_the_given_order() {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let (ann, bob) = two_users(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
     send_frame(&mut socket, &json!({"type": "watch", "users": ["ann"]})).await;

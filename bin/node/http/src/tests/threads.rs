@@ -19,7 +19,7 @@ struct Channel {
 
 impl Channel {
     async fn start() -> Self {
-        let node = Node::at_newest_level();
+        let node = Node::start();
         let (ann, bob) = two_users(&node).await;
         node.write(&ann, "POST /v1/channels", json!({"name": "ops"})).await;
         node.write(&bob, "POST /v1/channels/ops/join", Value::Null).await;

@@ -12,7 +12,7 @@ use super::{
 
 /// A node at the newest feature level with the channel `#ops`, and the session of its owner.
 pub(super) async fn team() -> (Node, String) {
-    let node = Node::at_newest_level();
+    let node = Node::start();
     let owner = json!({"name": "olga", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
     let olga = owner.json["token"].as_str().unwrap().to_owned();

@@ -77,7 +77,7 @@ async fn invalid_values_have_specific_error_codes() {
     assert_eq!(send("bob", "a").await.code(), "target_malformed");
     assert_eq!(send("@b b", "a").await.code(), "name_invalid");
     assert_eq!(send("@bob", "a").await.code(), "no_such_user");
-    assert_eq!(send("@ann", "a").await.code(), "to_self");
+    assert_eq!(send("@ann", "a").await.status, 201, "a note to oneself is valid");
     assert_eq!(send("#none", "a").await.code(), "no_such_channel");
     node.register("bob").await;
     assert_eq!(send("@bob", "").await.code(), "text_empty");

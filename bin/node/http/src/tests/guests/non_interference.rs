@@ -50,7 +50,7 @@ impl Team {
     async fn start(has_secrets: bool, role: &str) -> Self {
         let mut options = options();
         options.limits.requests_per_s = 0;
-        let node = Node::at_newest_level_with(&options);
+        let node = Node::with(&options);
         node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
         let ann = token_of(&register(&node, "ann", &json!(OWNER_TOKEN)).await);
         let gus = node.register("gus").await;
