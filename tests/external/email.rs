@@ -56,7 +56,12 @@ impl Team {
     }
 
     /// Runs `chatctl` as `user`, and returns its exit code, stdout and stderr.
-    fn run(&self, user: &str, arguments: &[&str], input: &str) -> (i32, String, String) {
+    fn run(
+        &self,
+        user: &str,
+        arguments: &[&str],
+        input: impl AsRef<[u8]>,
+    ) -> (i32, String, String) {
         let mut command = chatctl_of(self.home.path(), &self.cluster, &self.cluster.ids());
         command.args(["--profile", user]).args(arguments).current_dir(self.home.path());
         let mut child = command
@@ -65,7 +70,7 @@ impl Team {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        child.stdin.take().unwrap().write_all(input.as_ref()).unwrap();
         let output = child.wait_with_output().unwrap();
         let [stdout, stderr] =
             [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
@@ -466,6 +471,40 @@ async fn mails_arrive_through_outages_a_failover_and_a_restore() {
     for cluster in [&old, &team.cluster] {
         assert_absent(&cluster.dir(), &secrets);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invite_list_mails_only_the_people_who_are_meant() {
+    let (relay, cluster) = (Mailpit::start_with("starttls", &[]).await, Cluster::init(PROGRAMS, 1));
+    cluster.configure(&relay.config(DELAY));
+    let team = Team::start(cluster, relay).await;
+    let list = |text: &str| text.replace('@', &address(""));
+    let utf8 = |text| list(text).into_bytes();
+    let utf16 = |text| Vec::from_iter(list(text).encode_utf16().flat_map(u16::to_le_bytes));
+    let latin1 = |text| Vec::from_iter(list(text).chars().map(|c| u8::try_from(c).unwrap()));
+    for (input, code, expected) in [
+        (utf8("a@، b@"), 0, "a@ b@"),
+        (utf8("c@、\u{202a}d@\u{200f}"), 0, "c@ d@"),
+        (utf8("Carol|carol@\n-carol@\n#carol@"), 1, ""),
+        (utf8("Name,Email,Manager\nE,e@,carol@"), 0, "e@"),
+        (utf8("Employee,Manager\nf@,carol@"), 1, ""),
+        (utf8("username,email,status\nc,carol@,Deactivated\nd,deploy@,Bot\nf,f@,Member"), 0, "f@"),
+        (utf16("\u{feff}Name\tEmail\tManager\r\nG\tg@\tcarol@\r\n"), 0, "g@"),
+        (latin1("Name;E-Mail;Vertretung\r\nMüller, H;h@;carol@\r\n"), 0, "h@"),
+    ] {
+        let (actual, stdout, stderr) =
+            team.run("owner", &["admin", "invite", "--email", "-"], input);
+        let queued = stdout.lines().filter_map(|line| Some(line.split_once(": queued")?.0));
+        assert_eq!((actual, Vec::from_iter(queued).join(" ")), (code, list(expected)), "{stderr}");
+    }
+    let both = ["admin", "invite", "--email", "-", "--email", &list("j@,k@")];
+    assert_eq!(team.run("owner", &both, list("Name,Email\nI,i@")).0, 0);
+    team.wait_until_sent().await;
+    let meant = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"];
+    for name in meant {
+        assert_eq!(team.count(name).await, 1, "{name}");
+    }
+    assert_eq!(team.owner.invites().await.unwrap().len(), meant.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -74,7 +74,12 @@ async function invite(stage, admin, owner) {
   assert.deepEqual([await general.isChecked(), await general.isEnabled()], [false, true], "guests get no default channel");
   await dialog.getByLabel("#project").check();
   await admin.at("guest-end").fill(new Date(Date.now() + 30 * DAY_MS).toISOString().slice(0, 10));
-  await admin.at("invite-to").fill(`Gina Guest <${ADDRESS}>,\nnobody@`);
+  const rows = `${ADDRESS}\tmanager@customer.example\tGuest\nnobody@\t\t\nformer@customer.example\t\tDeactivated`;
+  await admin.at("invite-to").fill(`Customer\tManager\tStatus\n${rows}`);
+  stage.mayBeRefused(400);
+  await admin.at("invite-make").click();
+  await admin.at("invite-error").getByText("Columns 1 and 2 both have addresses").waitFor();
+  await admin.at("invite-to").fill(`Email\tManager\tStatus\n${rows}`);
   stage.mayBeRefused(409);
   await admin.at("invite-make").click();
   await seesError(admin, "invite-error", "registration_open");
@@ -85,6 +90,7 @@ async function invite(stage, admin, owner) {
   await seesError(admin, "invite-result", "email_invalid");
   await admin.at("invite-result").filter({ hasText: ADDRESS }).getByText("Invited").waitFor();
   assert.equal(await admin.at("invite-to").inputValue(), "nobody@", "only the failed address is left");
+  assert.equal(await admin.at("invite-result").count(), 2, "the manager and the deactivated person are left out");
   const row = dialog.locator('[data-testid="invitation"][data-delivery="sent"]');
   await row.getByTestId("guest-tag").waitFor();
   assert.match(await row.innerText(), /gina@customer\.example[^]*Guest access until/);

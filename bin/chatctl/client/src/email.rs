@@ -147,7 +147,8 @@ impl Client {
     }
 
     /// Mails a single-use invite to each address in `list`, which the node splits at commas, semicolons and white
-    /// space. It may have up to [`MAIL_RECIPIENTS_MAX`] addresses, also in the form `Name <address>`.
+    /// space. It may have up to [`MAIL_RECIPIENTS_MAX`] addresses, also in the form `Name <address>`. In a table, the
+    /// header row chooses the column.
     pub async fn mail_invites(
         &self,
         list: &str,

@@ -6,13 +6,15 @@
 //! - A failure names neither the recipient nor anything in the mail, so it may be logged.
 
 mod address;
+mod list;
 mod mail;
 mod pool;
 mod refusal;
 mod relay;
 
 pub use crate::{
-    address::{ADDRESS_BYTES_MAX, Address, Sender, split_list},
+    address::{ADDRESS_BYTES_MAX, Address, Sender},
+    list::{ListError, split_list},
     mail::Mail,
     relay::{Failure, Fault, Relay, Security, Settings, Transport},
 };

@@ -19,13 +19,15 @@ use crate::{
 
 /// Maximum size of a list of addresses on stdin.
 const LIST_BYTES_MAX: usize = 64 << 10;
+/// Ends a list, so that a table's header does not apply to the next value of `--email`.
+const LIST_SEPARATOR: &str = "\n\u{1e}";
 
 pub(super) const HELP: &str = "\
 Example:
   chatctl admin invite
   chatctl admin invite --uses 20 --expires 7d --channel general
   chatctl admin invite --email alice@example.org --email 'Bob <bob@example.org>, carol@example.org'
-  chatctl admin invite --email - < addresses.txt
+  chatctl admin invite --email - < people.csv
   chatctl admin invite --guest --channel launch --until '2027-03-31 18:00'
   chatctl admin invite --revoke 4711";
 
@@ -46,7 +48,7 @@ pub(crate) struct InviteArgs {
     /// End the guests' access at this time, such as 'tomorrow 18:00' or '2027-03-01 14:30'
     #[arg(long, value_name = "TIME", requires = "guest", value_parser = |text: &str| when::at(text, &when::now()))]
     until: Option<Timestamp>,
-    /// Mail a single-use link to this address, or to each in a list; repeat for more, or use - for stdin
+    /// Mail a single-use link to this address, or to each in a list or CSV table; repeat for more, or use - for stdin
     #[arg(long, value_name = "ADDRESS", conflicts_with = "uses")]
     email: Vec<String>,
     /// Revoke this invite instead of creating one
@@ -84,31 +86,35 @@ fn note_end(app: &App, terms: &InviteTerms) {
     }
 }
 
-/// Joins the values of `--email` into one list, which the node splits.
+/// Joins the values of `--email` into one text, which the node splits.
 fn address_list(values: &[String]) -> Result<String, ClientError> {
-    let mut list = String::new();
-    for value in values {
-        if value == "-" {
-            let read = io::stdin().lock().take(LIST_BYTES_MAX as u64 + 1).read_to_string(&mut list);
-            let read = read.map_err(|error| {
-                ClientError::usage_hint(
-                    format!("cannot read the addresses from stdin: {error}"),
-                    "the list must be UTF-8 text",
-                )
-            })?;
-            if read > LIST_BYTES_MAX {
-                return Err(ClientError::usage_hint(
-                    "the list on stdin is longer than 64 KB",
-                    "split it",
-                ));
-            }
-        } else {
-            list.push_str(value);
-        }
-        list.push('\n');
+    let lists = values.iter().map(|it| if it == "-" { read_list() } else { Ok(it.clone()) });
+    Ok(lists.collect::<Result<Vec<_>, _>>()?.join(LIST_SEPARATOR))
+}
+
+fn read_list() -> Result<String, ClientError> {
+    let mut bytes = Vec::new();
+    io::stdin().lock().take(LIST_BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(
+        |error| {
+            ClientError::usage_hint(
+                format!("cannot read the addresses from stdin: {error}"),
+                "redirect a text file to it",
+            )
+        },
+    )?;
+    if bytes.len() > LIST_BYTES_MAX {
+        return Err(ClientError::usage_hint("the list on stdin is longer than 64 KB", "split it"));
     }
-    // Windows programs begin a text file with a byte order mark.
-    Ok(list.replace('\u{feff}', ""))
+    // A byte order mark selects UTF-16. Bytes of other encodings are replaced, which is harmless in a name, and makes
+    // an address invalid.
+    let (list, ..) = encoding_rs::UTF_8.decode(&bytes);
+    if list.contains('\0') {
+        return Err(ClientError::usage_hint(
+            "the list on stdin is not text",
+            "save it as CSV in UTF-8",
+        ));
+    }
+    Ok(list.into_owned())
 }
 
 fn print_link(app: &App, invite: &Invitation) -> Result<(), ClientError> {

@@ -27,7 +27,7 @@ export const GUESTS = {
   'invite.way.link': 'Link',
   'invite.way.email': 'E-Mail',
   'invite.to': 'E-Mail-Adressen',
-  'invite.to.note': 'Füge bis zu 200 Adressen ein, getrennt durch Kommas oder Zeilenumbrüche.',
+  'invite.to.note': 'Füge bis zu 200 Adressen ein, getrennt durch Kommas oder Zeilenumbrüche, oder eine Tabelle mit Kopfzeile.',
   'invite.send': 'Einladungen senden',
   'invite.queued': 'Eingeladen',
   'invite.delivery.waiting': 'Wartet auf Versand',

@@ -27,7 +27,7 @@ export const GUESTS = {
   'invite.way.link': 'Link',
   'invite.way.email': 'E-mail',
   'invite.to': 'E-mail addresses',
-  'invite.to.note': 'Paste up to 200 addresses, separated by commas or line breaks.',
+  'invite.to.note': 'Paste up to 200 addresses, separated by commas or line breaks, or a table with its header row.',
   'invite.send': 'Send invites',
   'invite.queued': 'Invited',
   'invite.delivery.waiting': 'Waiting to send',

@@ -151,7 +151,8 @@ fn error_object(error: ServiceError) -> ErrorObject {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailInvites {
     /// Up to 200 addresses, such as `ann@example.org` or `Ann <ann@example.org>`, separated by commas, semicolons, tabs
-    /// or line ends. Names and other cells beside an address are ignored.
+    /// or line ends. It may be a table, whose header row chooses the column; deactivated people and bots are then left
+    /// out. U+001E separates several lists. An ambiguous list is refused whole, as `malformed`.
     to: String,
     /// The lifetime in seconds. Default: one week.
     #[cfg_attr(test, schema(value_type = Option<schema::InviteLifetime>))]

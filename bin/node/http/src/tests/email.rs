@@ -5,7 +5,11 @@ use std::{
     time::Duration,
 };
 
-use engine::service::email::{Failure, Fault, Mail, RECIPIENTS_MAX, Transport};
+use chat::email::{Address, EmailAction};
+use engine::{
+    seal::{Purpose, SealKey},
+    service::email::{Failure, Fault, Mail, RECIPIENTS_MAX, Transport},
+};
 use futures_util::{FutureExt, future::BoxFuture};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -38,7 +42,7 @@ impl Transport for Outbox {
 
 pub(super) fn connect_outbox(node: &Node) -> Arc<Outbox> {
     let outbox = Arc::new(Outbox::default());
-    node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
+    node.service.set_seal_key(Some(SealKey::generate()));
     node.core.report();
     node.service.configure_email("chat@example.org", Arc::<Outbox>::clone(&outbox));
     outbox
@@ -160,6 +164,39 @@ async fn each_address_of_a_list_gets_a_result_and_no_link_is_returned() {
         team.node.post("/v1/admin/invites/email", &team.ann, guests).await.code(),
         "registration_open"
     );
+}
+
+#[tokio::test]
+async fn an_ambiguous_table_invites_nobody_and_its_header_can_choose_the_column() {
+    let team = Team::start().await;
+    let list = |header| json!({"to": format!("{header}\nalice@example.org,carol@example.org")});
+    let refused =
+        team.node.post("/v1/admin/invites/email", &team.ann, list("Employee,Manager")).await;
+    assert_eq!(refused.code(), "malformed");
+    assert!(refused.json.to_string().contains("columns 1 and 2"), "{}", refused.json);
+    team.node.write(&team.ann, "POST /v1/admin/invites/email", list("Email,Manager")).await;
+    let invites = team.node.get("/v1/admin/invites", &team.ann).await.json;
+    let invited =
+        Vec::from_iter(invites["items"].as_array().unwrap().iter().map(|it| &it["email"]));
+    assert_eq!(invited, ["alice@example.org"]);
+}
+
+#[tokio::test]
+async fn a_stored_address_with_unusual_signs_is_still_mailed() {
+    let (team, key, address) = (Team::start().await, SealKey::generate(), "-a=b@example.org");
+    let sealed = key.seal(Purpose::EmailAddress, address.as_bytes()).unwrap();
+    team.node.service.set_seal_key(Some(key));
+    team.node.core.report();
+    let new =
+        team.node.write(&team.ann, "POST /v1/admin/invites/email", json!({"to": address})).await;
+    assert_eq!(new["items"][0]["error"]["code"], "email_invalid");
+
+    let to = Address { sealed, hash: [1; 32], mailbox: [1; 8] };
+    let lifetime_us = 3_600_000_000;
+    let invite = EmailAction::Invite { to, lifetime_us, channels: Vec::new(), guest: None };
+    team.node.act(&team.ann, chat::Action::Email(invite)).await;
+    team.mail(address, "#invite=").await;
+    assert_eq!(team.open("/v1/reset/request", json!({"email": address})).await.status, 204);
 }
 
 #[tokio::test]

@@ -238,7 +238,7 @@ impl RequestContext {
     /// # Errors
     /// The address is malformed, there is no relay or no leader, or a rate limit is exceeded.
     pub async fn request_reset(&self, from: IpAddr, address: &str) -> Result<(), ServiceError> {
-        let (service, address) = (self.service.clone(), parse_address(address)?);
+        let (service, address) = (self.service.clone(), parse_known_address(address)?);
         let mailer = self.service.mailer()?;
         let hash = address_hash(&service.seal_key()?, &address);
         mailer.resets.take(address_key(from), std::time::Instant::now()).map_err(|wait| {
@@ -289,16 +289,26 @@ impl RequestContext {
     }
 }
 
-/// Validates an address.
+/// Validates a new address.
 ///
 /// # Errors
 /// It is not one.
 pub fn parse_address(text: &str) -> Result<smtp::Address, ServiceError> {
-    smtp::Address::parse(text).ok_or_else(|| {
-        let hint =
-            "write it as ann@example.org or Ann <ann@example.org>, with only ASCII before the @";
-        ServiceError::new(Kind::OutOfBounds, "email_invalid", "this is not an e-mail address", hint)
-    })
+    smtp::Address::parse(text).ok_or_else(invalid_address)
+}
+
+/// Parses an address that is stored, or is compared with stored ones. It may have signs that a new one must not.
+///
+/// # Errors
+/// It is not an address.
+pub fn parse_known_address(text: &str) -> Result<smtp::Address, ServiceError> {
+    smtp::Address::parse_known(text).ok_or_else(invalid_address)
+}
+
+fn invalid_address() -> ServiceError {
+    let hint = "write it as ann@example.org or Ann <ann@example.org>, with only ASCII before the @ and no \
+                punctuation around it";
+    ServiceError::new(Kind::OutOfBounds, "email_invalid", "this is not an e-mail address", hint)
 }
 
 fn address_hash(key: &SealKey, address: &smtp::Address) -> TokenHash {

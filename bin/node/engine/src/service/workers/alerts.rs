@@ -9,7 +9,7 @@ use machine::duties::{
 use super::runner::Sender;
 use crate::service::{
     Service, ServiceError, Severity,
-    features::email::{parse_address, text::Text},
+    features::email::{parse_known_address, text::Text},
 };
 
 impl Sender for Alerter {
@@ -61,7 +61,7 @@ impl Service {
         let Some(contact) = self.inner.fold.state().contact(owner).cloned() else {
             return Ok(false);
         };
-        let to = parse_address(&self.open_address(&contact.address)?)?;
+        let to = parse_known_address(&self.open_address(&contact.address)?)?;
         let mail = text.mail(to, format!("{kind}.{owner}.{now_us}"), now_us);
         Ok(matches!(self.deliver_mail(&mail).await?.0, mail::Response::Final(Delivery::Sent)))
     }

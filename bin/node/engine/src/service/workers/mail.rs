@@ -18,7 +18,7 @@ use crate::{
         Service, ServiceError,
         features::{
             email::{
-                parse_address,
+                parse_known_address,
                 text::{CONVERSATIONS_MAX, Missed, Text, full_name},
             },
             push::notification,
@@ -95,7 +95,7 @@ impl Service {
             return Ok(UNWANTED);
         };
         let Some(to) = &queued.to else { return Ok(UNWANTED) };
-        let to = parse_address(&self.open_address(to)?)?;
+        let to = parse_known_address(&self.open_address(to)?)?;
         let Some(token) = token else {
             return generate_token().map(|(token, hash)| (Response::Token(token, hash), None));
         };
@@ -157,7 +157,7 @@ impl Service {
         let unsubscribe =
             self.link("unsubscribe", self.unsubscribe_token(account, &contact.address)?, u64::MAX);
         let text = writer.notification(&missed, messages.len(), &unsubscribe);
-        let to = parse_address(&self.open_address(&contact.address)?)?;
+        let to = parse_known_address(&self.open_address(&contact.address)?)?;
         let mail = Mail {
             unsubscribe: Some(format!("{address}/v1/email/unsubscribe/{}", unsubscribe.token)),
             ..text.mail(to, format!("{account}.{}.{}", newest.id, newest.time_us), now_us)

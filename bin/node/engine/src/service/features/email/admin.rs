@@ -100,7 +100,7 @@ impl RequestContext {
     /// Mails an invite to each address of a pasted list. An address that is listed twice gets one.
     ///
     /// # Errors
-    /// There is no relay, the list is empty or too long, or the invite would be refused for any address.
+    /// There is no relay, the list is empty, too long or ambiguous, or the invite would be refused for any address.
     pub async fn mail_invites(
         &self,
         caller: Caller,
@@ -110,8 +110,14 @@ impl RequestContext {
     ) -> Result<Vec<MailedInvite>, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let ((lifetime_us, channels), mut seen) = (options.terms()?, BTreeSet::new());
-        let items = smtp::split_list(list).into_iter().map(|item| (item, parse_address(item)));
+        let items =
+            smtp::split_list(list, options.guest.is_some()).map_err(|error| ServiceError {
+                hint: "nobody was invited; correct the list, and send all of it again".to_owned(),
+                ..ServiceError::malformed(error.to_string())
+            })?;
         let items: Vec<_> = items
+            .iter()
+            .map(|item| (item.as_str(), parse_address(item)))
             .filter(|(_, it)| it.as_ref().map_or(true, |it| seen.insert(it.normalized())))
             .collect();
         let actions = items.iter().map(|(_, address)| {

@@ -21,7 +21,8 @@ impl Service {
             account,
             identity,
             display_name: Some(full_name(person)).filter(|name| !name.is_empty()),
-            address: address.and_then(|it| self.seal_address(&smtp::Address::parse(it)?).ok()),
+            address: address
+                .and_then(|it| self.seal_address(&smtp::Address::parse_known(it)?).ok()),
         };
         if self.level() < LEVEL_18 || !self.inner.fold.state().is_entry_worth_recording(&entry) {
             return;

@@ -1,0 +1,130 @@
+//! Lists of recipients, as people paste them from mail programs and spreadsheets.
+//!
+//! Invariant: a list that could mean different people is refused whole, because a mail cannot be taken back.
+
+mod table;
+#[cfg(test)]
+mod tests;
+
+use self::table::Table;
+use crate::address::{BRACKETS, is_blank};
+
+/// ASCII's record separator. It ends a list, so that a table's header does not apply to the addresses that follow.
+const LIST_SEPARATOR: &str = "\u{1e}";
+/// Maximum lists in one text. The last one includes the rest.
+const LISTS_MAX: usize = 256;
+/// The tab, and the commas and semicolons of Latin, Arabic and East Asian scripts.
+const SEPARATORS: [char; 9] = ['\t', ',', ';', '،', '؛', '，', '；', '、', '､'];
+
+/// The reason why a list is ambiguous, and the fix. It quotes no address.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum ListError {
+    /// A row needs a header to be understood.
+    #[error(
+        "line {0} looks like a table row with several addresses or a status; add a header row that names one column \
+         `Email`, or list only the addresses"
+    )]
+    NoHeader(usize),
+    /// The header does not single out a column.
+    #[error(
+        "columns {0} and {1} both have addresses; name only the recipients' column `Email`, or delete the other"
+    )]
+    SeveralColumns(usize, usize),
+    /// A header follows an address.
+    #[error(
+        "line {0} is a header row, but there are addresses above it; delete them, or send each table by itself"
+    )]
+    LateHeader(usize),
+    /// A row's cells may be in the wrong columns.
+    #[error(
+        "line {0} does not have as many cells as the header row; add the missing cells, or put quotation marks \
+         around a cell that contains the separator"
+    )]
+    RowWidth(usize),
+    /// A quoted cell includes the rest of the table.
+    #[error("line {0} has a quotation mark that is never closed; close or delete it")]
+    OpenQuote(usize),
+    /// A guest would become a member.
+    #[error("line {0} is a guest, who would become a member; invite guests in a list of their own")]
+    Guest(usize),
+}
+
+/// Returns the recipients of a pasted list or table, as they are written. An item that is no address is included, so
+/// that it is reported. `as_guests` tells whether the recipients become guests.
+///
+/// # Errors
+/// The list is ambiguous.
+pub fn split_list(text: &str, as_guests: bool) -> Result<Vec<String>, ListError> {
+    let mut items = Vec::new();
+    for list in text.splitn(LISTS_MAX, LIST_SEPARATOR) {
+        let list = list.replace("\r\n", "\n").replace('\r', "\n");
+        let mut header_line = 0;
+        if let Some(table) = Table::find(&list)? {
+            if table.has_columns() {
+                items.extend(table.recipients(as_guests)?);
+                continue;
+            }
+            header_line = table.header_line();
+        }
+        for (number, line) in (1..).zip(list.lines()).skip(header_line) {
+            let found = split_line(line.trim_matches(is_blank));
+            items.extend(found.ok_or(ListError::NoHeader(number))?.into_iter().map(str::to_owned));
+        }
+    }
+    Ok(items)
+}
+
+/// Splits a line at separators, and between bare addresses at spaces. Names and other cells beside an address are left
+/// out. Returns `None` for a table row that only a header could explain.
+fn split_line(line: &str) -> Option<Vec<&str>> {
+    if !line.contains('@') {
+        return Some(Vec::from_iter(line.contains(char::is_alphanumeric).then_some(line)));
+    }
+    let mut in_quotes = false;
+    let is_separator = |c: char| {
+        in_quotes ^= c == '"';
+        !in_quotes && SEPARATORS.contains(&c)
+    };
+    let domain = line
+        .rsplit('@')
+        .next()
+        .and_then(|it| it.split(|c: char| !c.is_alphanumeric() && !".-".contains(c)).next());
+    let (mut items, mut other_cells, mut before_item) = (Vec::new(), Vec::new(), Vec::new());
+    for cell in without_header_name(line).split(is_separator).map(|it| it.trim_matches(is_blank)) {
+        let words = || cell.split(is_blank).filter(|word| !word.is_empty());
+        if !cell.contains(BRACKETS) && words().all(|word| word.contains('@')) {
+            items.extend(words());
+            other_cells.append(&mut before_item);
+        } else if cell.contains(['@', '＠', '<'])
+            || domain.is_some_and(|it| lacks_at_sign(cell, it))
+        {
+            items.push(cell);
+            // These were the beginning of its name, as in `Lee, Ann <ann@example.org>`.
+            before_item.clear();
+        } else if cell.contains(char::is_alphanumeric) {
+            before_item.push(cell);
+        }
+    }
+    other_cells.append(&mut before_item);
+    let addresses = Vec::from_iter(items.iter().filter(|it| has_address(it)));
+    let has_several = addresses.windows(2).any(|it| !it[0].eq_ignore_ascii_case(it[1]));
+    let is_ambiguous = other_cells.iter().any(|cell| has_several || table::is_inactive(cell));
+    (!is_ambiguous).then_some(items)
+}
+
+/// Whether a cell has something like an address. A handle such as `@ann.lee` is none.
+fn has_address(cell: &str) -> bool {
+    cell.rsplit_once('@').is_some_and(|(user, domain)| !user.is_empty() && domain.contains('.'))
+}
+
+/// Removes `To:`, `Cc:` or their like in any language.
+fn without_header_name(line: &str) -> &str {
+    let is_name = |name: &str| name.trim_end().chars().all(|c| c.is_alphabetic() || c == '-');
+    line.split_once([':', '：']).filter(|(name, _)| is_name(name)).map_or(line, |(_, rest)| rest)
+}
+
+/// Whether a cell looks like a mistyped address in this domain, such as `bob.example.org`.
+fn lacks_at_sign(cell: &str, domain: &str) -> bool {
+    let user = cell.strip_suffix(domain).filter(|_| domain.contains('.'));
+    user.is_some_and(|user| !["", "www."].contains(&user) && !user.contains('/'))
+}
