@@ -10,7 +10,7 @@ pub(crate) mod when;
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
-use clap::{Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
 pub(crate) use self::{
     parse::{ChannelName, CommandName, Name, RetentionPeriod, duration, size, whole_seconds},
@@ -20,7 +20,7 @@ use crate::{Consistency, Endpoint, command::Command};
 
 const AFTER_HELP: &str = "\
 Examples:
- chatctl register alice
+ chatctl register alice --invite LINK
  chatctl send @bob 'hello'
  chatctl send '#general' 'quote the # in a shell'
  chatctl chat @bob
@@ -37,6 +37,8 @@ Exit codes: 0 success, 1 rejected, 2 usage error, 3 unavailable (nothing was don
 /// Help template: description, usage, examples, then options.
 const HELP: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}\n\n{all-args}";
 const HELP_COLUMNS_MAX: usize = 100;
+/// The commands that take the token of a link as an argument.
+const TOKEN_COMMANDS: &[&str] = &["register", "login", "reset-password"];
 
 /// Builds the clap command.
 pub(crate) fn command() -> clap::Command {
@@ -52,11 +54,10 @@ pub(crate) fn command() -> clap::Command {
 pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let mut command = command();
     let matches = command.try_get_matches_from_mut(words).or_else(|original| {
-        if let Some(words) = usage_error::with_search_exclusions(words) {
-            let matches = self::command().try_get_matches_from(words).ok();
-            if let Some(matches) = matches.filter(|it| it.subcommand_name() == Some("search")) {
-                return Ok(matches);
-            }
+        let escaped = matches_of(&["search"], usage_error::with_search_exclusions(words))
+            .or_else(|| matches_of(TOKEN_COMMANDS, usage_error::with_dashed_tokens(words)));
+        if let Some(matches) = escaped {
+            return Ok(matches);
         }
         if !usage_error::has_dashed_text(words) {
             return Err(original);
@@ -67,6 +68,12 @@ pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
             .map_err(|_same| original)
     })?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+}
+
+/// Parses `words` if they are a valid call of one of these commands.
+fn matches_of(commands: &[&str], words: Option<Vec<OsString>>) -> Option<ArgMatches> {
+    let matches = command().try_get_matches_from(words?).ok()?;
+    commands.contains(&matches.subcommand_name()?).then_some(matches)
 }
 
 /// Chat on a Holdfast cluster.

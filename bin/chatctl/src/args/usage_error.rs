@@ -1,4 +1,4 @@
-//! Hints for usage errors, and support for message text that starts with a dash.
+//! Hints for usage errors, and support for texts and tokens that start with a dash.
 
 use std::{error::Error as _, ffi::OsString};
 
@@ -8,6 +8,8 @@ use crate::ClientError;
 
 const UNQUOTED_CHANNEL_HINT: &str =
     "the shell treats an unquoted # as the start of a comment: write '#general' in quotes";
+/// The length of a link's token: 32 bytes in base64url.
+const TOKEN_CHARS: usize = 43;
 
 /// Returns a hint for a parse error, if there is one beyond the usage line.
 pub(crate) fn hint(error: &clap::Error) -> Option<String> {
@@ -43,12 +45,28 @@ pub(super) fn with_search_exclusions(words: &[OsString]) -> Option<Vec<OsString>
         !is_option && word.strip_prefix('-').is_some_and(|rest| !rest.starts_with('-'))
     };
     let (before, after) = words.split_at(words.iter().position(|word| word == "search")?);
-    let spaced = |word: &OsString| {
-        word.to_str()
-            .filter(is_exclusion)
-            .map_or_else(|| word.clone(), |it| format!(" {it}").into())
+    Some([before, &with_spaces(after, is_exclusion)].concat())
+}
+
+/// Puts a space before each token that starts with a dash, so that it is not parsed as options. The node trims it.
+///
+/// `allow_hyphen_values` would also take `-ojson` or a misspelled option for a token.
+pub(super) fn with_dashed_tokens(words: &[OsString]) -> Option<Vec<OsString>> {
+    let is_dashed_token = |word: &&str| {
+        let token = word.trim_end();
+        let is_base64url = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        token.starts_with('-') && token.len() == TOKEN_CHARS && token.bytes().all(is_base64url)
     };
-    Some(before.iter().cloned().chain(after.iter().map(spaced)).collect())
+    let spaced = with_spaces(words, is_dashed_token);
+    (spaced != words).then_some(spaced)
+}
+
+/// Puts a space before each word that is a value.
+fn with_spaces(words: &[OsString], is_value: impl Fn(&&str) -> bool) -> Vec<OsString> {
+    let spaced = |word: &OsString| {
+        word.to_str().filter(&is_value).map_or_else(|| word.clone(), |it| format!(" {it}").into())
+    };
+    words.iter().map(spaced).collect()
 }
 
 /// Lets the message text of `send` and `edit`, and the text of `command`, start with a dash.
@@ -93,6 +111,44 @@ mod tests {
         }
         let cli = parsed(&["send", "@bob", "--reply-to", "4", "- yes"]).unwrap();
         assert!(matches!(cli.command, Command::Send(send) if send.reply_to == Some(4)));
+    }
+
+    #[test]
+    fn a_token_may_start_with_a_dash() {
+        // Some of these begin like `-h`, `-o` and `-q`.
+        for start in ["-A", "--", "-_", "-7", "-h", "-o", "-q", "--help"] {
+            let token = format!("{start:x<TOKEN_CHARS$}");
+            for words in [
+                &["register", "ann", "--invite", &token][..],
+                &["register", "--invite", &token, "ann", "--password-stdin"],
+                &["login", "--ldap", "ann", "--invite", &token],
+                &["reset-password", &token, "--code", "123456"],
+                &["reset-password", "-ojson", &format!("{token}\r")],
+            ] {
+                let command = parsed(words).unwrap().command;
+                assert!(format!("{command:?}").contains(&token), "{words:?}: {command:?}");
+            }
+        }
+        // A misspelled or misplaced option must not be sent as a token.
+        parsed(&["reset-password", "--emial"]).unwrap_err();
+        parsed(&["register", "ann", "--invite", "--password-stdin"]).unwrap_err();
+    }
+
+    #[test]
+    fn every_command_with_a_token_argument_accepts_a_dashed_one() {
+        fn takes_token(command: &clap::Command) -> bool {
+            let mut names =
+                command.get_arguments().filter_map(clap::Arg::get_value_names).flatten();
+            names.any(|name| name == "TOKEN" || name == "LINK")
+                || command.get_subcommands().any(takes_token)
+        }
+        let all = crate::args::command();
+        let names: Vec<_> = all
+            .get_subcommands()
+            .filter(|it| takes_token(it))
+            .map(clap::Command::get_name)
+            .collect();
+        assert_eq!(names, crate::args::TOKEN_COMMANDS);
     }
 
     #[test]
