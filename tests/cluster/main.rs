@@ -35,6 +35,7 @@
 //! - `purged_logs`: state transfer to lagging or empty nodes, and archive repair
 //! - `reads`: read-your-writes on any node, and stale reads without a quorum
 //! - `recover`: a new cluster from one node's disk after the others are permanently lost
+//! - `registration`: a new team requires invites, and every invite token works as an argument
 //! - `revocation`: channel deletion and link revocation across an upgrade, a failover and a restore
 //! - `scheduled`: user groups, announcements and scheduled messages, through a failover and a restore
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
@@ -92,6 +93,7 @@ mod prompts;
 mod purged_logs;
 mod reads;
 mod recover;
+mod registration;
 #[cfg(target_os = "linux")]
 mod revocation;
 mod scheduled;

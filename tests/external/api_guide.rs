@@ -23,7 +23,9 @@ async fn the_examples_print_the_documented_output() {
     for name in ["bash", "curl", "jq"] {
         require(program(name, name));
     }
-    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let mut cluster = Cluster::create(PROGRAMS, 1, &["init", "--name", "team"]);
+    cluster.spawn_all().await;
+    let invite = cluster.owner().await.make_invite(None, None, &[]).await.unwrap();
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", &code_blocks("sh")])
@@ -31,6 +33,7 @@ async fn the_examples_print_the_documented_output() {
         .env_clear()
         .env("PATH", std::env::var_os("PATH").unwrap())
         .env("URL", cluster.url(1))
+        .env("INVITE", invite.link.unwrap())
         .env("CURL_CA_BUNDLE", cluster.ca())
         .output()
         .unwrap();

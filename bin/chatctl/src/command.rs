@@ -51,7 +51,7 @@ use crate::{ClientError, app::App};
 pub(crate) enum Command {
     /// Create an account and log in
     #[command(
-        after_help = "Example:\n  chatctl register alice\n  chatctl register root --invite TOKEN   # the owner's one-time token"
+        after_help = "Example:\n  chatctl register alice --invite LINK\n  chatctl register root --invite TOKEN   # the owner's one-time token"
     )]
     Register(login::RegisterArgs),
     /// Log in with a password or with single sign-on

@@ -95,14 +95,17 @@ struct NodeProcess {
     host: Option<String>,
 }
 
+/// The command that creates a test cluster. Registration is open, so that tests add accounts without invites.
+const INIT: &[&str] = &["init", "--name", "team", "--registration", "open"];
+
 impl Cluster {
-    /// Creates a cluster of `count` nodes with `node init`, without starting them.
+    /// Creates a cluster of `count` nodes with `node init` and open registration, without starting them.
     ///
     /// # Panics
     /// When `node init` fails.
     #[must_use]
     pub fn init(programs: Programs, count: usize) -> Self {
-        Self::create(programs, count, &["init", "--name", "team"])
+        Self::create(programs, count, INIT)
     }
 
     /// Unpacks a one-node cluster created by an old release, whose client address is `client`. Only the certificate
@@ -147,12 +150,7 @@ impl Cluster {
         let client = peer + 1;
         let public = format!("https://{SHARED_HOST_NAME}:{client}");
         let hosts = [1, 2, 3].map(|host| format!("127.0.0.{host}:{peer}"));
-        generate_node_dirs(
-            programs,
-            &["init", "--name", "team", "--public", &public],
-            &hosts,
-            &dir,
-        );
+        generate_node_dirs(programs, &[INIT, &["--public", &public]].concat(), &hosts, &dir);
         let public_ca_dir = tempfile::tempdir().expect("a directory for certificates");
         let hosts = [1, 2, 3].map(|port| format!("{SHARED_HOST_NAME}:{port}"));
         generate_node_dirs(programs, &["init"], &hosts, &public_ca_dir);

@@ -328,10 +328,10 @@ fn login(name: &str, me: Option<Result<Me, ClientError>>) -> CheckResult {
     }
 }
 
-/// Converts a node's warning about the settings into a check result.
+/// Converts a node's warning about open registration into a check result.
 fn settings_notice(notice: String) -> CheckResult {
     CheckResult::new("settings", "cluster", Verdict::Warn, notice)
-        .fix("to allow sign-ups: chatctl admin settings --registration open")
+        .fix("to require invites: chatctl admin settings --registration invite")
 }
 
 /// This is advice and no finding, because the team may take its backups with `chatctl backup`.

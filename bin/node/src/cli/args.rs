@@ -276,7 +276,7 @@ pub(crate) struct InitArgs {
     #[command(flatten)]
     pub(crate) containers: PlatformArgs,
     /// The sign-up policy for everyone except the owner.
-    #[arg(long, value_name = "WHO", default_value = "open")]
+    #[arg(long, value_name = "WHO", default_value = "invite")]
     pub(crate) registration: RegistrationPolicy,
 }
 

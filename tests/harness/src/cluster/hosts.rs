@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::{Cluster, NodeProcess, Programs, free_ports, generate_node_dirs};
+use super::{Cluster, INIT, NodeProcess, Programs, free_ports, generate_node_dirs};
 
 /// A node's network namespace and address.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ impl Cluster {
     pub fn on_hosts(programs: Programs, hosts: Vec<Host>) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
         let addresses: Vec<String> = hosts.iter().map(|host| host.address.clone()).collect();
-        generate_node_dirs(programs, &["init", "--name", "team"], &addresses, &dir);
+        generate_node_dirs(programs, INIT, &addresses, &dir);
         let nodes = hosts.into_iter().map(|host| NodeProcess {
             client: format!("https://{}:7411", host.address),
             host: Some(host.namespace),
@@ -42,7 +42,7 @@ impl Cluster {
         let hosts: Vec<_> =
             (1..).map(|host| format!("127.0.0.{host}")).zip(free_ports(3)).collect();
         let addresses: Vec<_> = hosts.iter().map(|(host, port)| format!("{host}:{port}")).collect();
-        generate_node_dirs(programs, &["init", "--name", "team"], &addresses, &dir);
+        generate_node_dirs(programs, INIT, &addresses, &dir);
         let clients = hosts.iter().map(|(host, port)| format!("https://{host}:{}", port + 1));
         let nodes = clients.map(|client| NodeProcess { client, ..NodeProcess::default() });
         Self { programs, dir, nodes: nodes.collect(), public: None }

@@ -113,7 +113,7 @@ export const TEAM = {
   'rules.invite.text': 'Empfohlen. Neue Mitglieder brauchen einen Einladungslink von einem Eigentümer oder Admin.',
   'rules.closed': 'Registrierung geschlossen',
   'rules.closed.text': 'Es können keine neuen Konten erstellt werden.',
-  'rules.notice': 'Diese Adresse ist von anderen Rechnern erreichbar: Fremde können ein Konto erstellen und alle öffentlichen Kanäle lesen.',
+  'rules.notice': 'Fremde, die diese Adresse erreichen, können ein Konto erstellen und alle öffentlichen Kanäle lesen.',
   'rules.erasing': 'Gelöschte Nachrichten von allen Datenträgern entfernen innerhalb von',
   'rules.erasing.text': 'Nur Eigentümer können das ändern.',
   'rules.keeping': 'Nachrichten löschen nach',

@@ -113,7 +113,7 @@ export const TEAM = {
   'rules.invite.text': 'Recommended. New members need an invite link from an owner or admin.',
   'rules.closed': 'Sign-ups closed',
   'rules.closed.text': 'No new accounts can be created.',
-  'rules.notice': 'This address is reachable from other machines: strangers can sign up and read all public channels.',
+  'rules.notice': 'Strangers who can reach this address can sign up and read all public channels.',
   'rules.erasing': 'Erase deleted messages from all disks within',
   'rules.erasing.text': 'Only owners can change this.',
   'rules.keeping': 'Message retention',

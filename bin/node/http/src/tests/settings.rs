@@ -19,11 +19,13 @@ async fn settings_support_partial_updates_and_require_permission() {
 
     let day = 24 * 3600;
     let name = "team";
-    let before = json!({"name": name, "registration": "open", "erase_within": day});
+    let notice = "registration is open: anyone who can reach the cluster can sign up and read all public channels";
+    let open = |erase_within| json!({"name": name, "registration": "open", "erase_within": erase_within, "notice": notice});
+    let before = open(day);
     assert_eq!(node.get(SETTINGS, &owner).await.json, before);
     assert_eq!(set(&owner, Some(json!({}))).await.json, before);
     let changed = set(&owner, Some(json!({"erase_within": 5}))).await;
-    assert_eq!(changed.json, json!({"name": name, "registration": "open", "erase_within": 5}));
+    assert_eq!(changed.json, open(5));
     let both = json!({"name": name, "registration": "closed", "erase_within": 365 * day});
     assert_eq!(set(&owner, Some(both.clone())).await.json, both);
     assert_eq!(node.get(SETTINGS, &owner).await.json, both);

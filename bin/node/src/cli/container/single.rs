@@ -99,7 +99,7 @@ fn create(volume: &Path, node: PlannedNode) -> Result<(), NodeError> {
     let plan = Plan {
         name: "holdfast".to_owned(),
         nodes: vec![node],
-        registration: chat::Registration::Open,
+        registration: chat::Registration::Invite,
         seal_key: SealKey::generate(),
     };
     init::create(&Layout::new(&staged), &plan)?;

@@ -70,6 +70,22 @@ fn only_an_empty_volume_of_a_founding_node_is_seeded() {
 }
 
 #[test]
+fn a_new_team_in_containers_requires_invites() {
+    let registration =
+        |config: Config| Genesis::load(&config.node.data_dir).unwrap().unwrap().registration;
+    for platform in ["compose", "kubernetes"] {
+        let dir = tempfile::tempdir().unwrap();
+        init_with(dir.path(), &format!("--for {platform}")).unwrap();
+        let (file, volume) = mount(dir.path(), 1);
+        let member = prepare_member(&file, &volume).unwrap();
+        assert_eq!(registration(member), chat::Registration::Invite, "{platform}");
+    }
+    let volume = tempfile::tempdir().unwrap();
+    let single = single::prepare(&single_args(volume.path(), PublicArgs::default())).unwrap();
+    assert_eq!(registration(single), chat::Registration::Invite);
+}
+
+#[test]
 fn a_sole_voter_is_never_seeded() {
     let dir = tempfile::tempdir().unwrap();
     init_with(dir.path(), "--nodes a").unwrap();

@@ -106,6 +106,7 @@ fn plan(args: &DevArgs) -> Plan {
     Plan {
         name: "dev".to_owned(),
         nodes,
+        // Only this machine can reach the nodes.
         registration: chat::Registration::Open,
         seal_key: SealKey::generate(),
     }

@@ -18,9 +18,8 @@ use crate::service::{
     batch::{Step, legacy_request_id},
 };
 
-/// Warning for open registration on an address that strangers can reach.
-const OPEN_REGISTRATION_WARNING: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
- require an invite";
+/// Warning for open registration. A loopback address is no exception: a published port or a proxy may forward to it.
+const OPEN_REGISTRATION_WARNING: &str = "registration is open: anyone who can reach the cluster can sign up and read all public channels";
 
 /// The team settings.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -129,7 +128,6 @@ impl RequestContext {
     }
 
     fn current_settings(&self) -> Settings {
-        let is_local = is_loopback(&self.service.address());
         let level = self.service.level();
         let has_links = level >= limits::LEVEL_16;
         self.read_state(|state| Settings {
@@ -144,16 +142,10 @@ impl RequestContext {
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
-            notice: (state.registration() == Registration::Open && !is_local)
+            notice: (state.registration() == Registration::Open)
                 .then_some(OPEN_REGISTRATION_WARNING),
         })
     }
-}
-
-/// Whether the address is a loopback address.
-pub(crate) fn is_loopback(address: &str) -> bool {
-    let (_, rest) = address.split_once("://").unwrap_or(("", address));
-    ["localhost", "127.", "[::1]"].iter().any(|prefix| rest.starts_with(prefix))
 }
 
 /// Trims and validates a text. The fold cannot reject one that is too long for a command.

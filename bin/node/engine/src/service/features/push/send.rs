@@ -16,7 +16,7 @@ use super::notification::one_line;
 use crate::{
     clock::utc::parse_retry_after,
     seal::{Purpose, SealError},
-    service::{Service, ServiceError, features::settings::is_loopback},
+    service::{Service, ServiceError},
 };
 
 /// The VAPID subject without `push.contact` and a public HTTPS address. Apple refuses the domain `.invalid`.
@@ -112,6 +112,12 @@ fn subject(address: String) -> String {
     } else {
         NO_CONTACT.to_owned()
     }
+}
+
+/// Whether the address is a loopback address.
+fn is_loopback(address: &str) -> bool {
+    let (_, rest) = address.split_once("://").unwrap_or(("", address));
+    ["localhost", "127.", "[::1]"].iter().any(|prefix| rest.starts_with(prefix))
 }
 
 impl Service {
