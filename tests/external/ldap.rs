@@ -22,6 +22,8 @@ use crate::PROGRAMS;
 /// Small segments keep the search of the data directories short.
 const CONFIG: &str = "recheck = '1s'\n[storage]\nsegment_bytes = 1048576\n[log]\nlevel = 'trace'\n\
                       [limits]\nfailed_logins_per_name = 100\nfailed_logins_per_address = 100\n";
+/// The period in `CONFIG`.
+const RECHECK: Duration = Duration::from_secs(1);
 /// The node's limit on sign-ins from one address that wait for the directory.
 const WAITING_PER_ADDRESS_MAX: usize = 8;
 /// The node's limit on all requests to the directory.
@@ -63,6 +65,23 @@ impl Team {
     async fn wait_for_recheck(&self, what: &str, condition: impl Fn(&Value) -> bool) {
         let status = async || self.call("GET /v1/admin/sso", &self.owner, Value::Null).await;
         eventually(what, async || condition(&status().await)).await;
+    }
+
+    /// Checks that a person whom the directory has locked out cannot sign in, but keeps their session.
+    async fn assert_only_locked_out(&self, name: &str, session: &Value) {
+        assert_eq!(outcome(&self.sign_in(name).await), "bad_credentials");
+        self.assert_prints(&self.owner, &format!("admin ldap {name}"), "matches ldap.filter");
+        // A recheck that passes leaves no trace to wait for.
+        tokio::time::sleep(3 * RECHECK).await;
+        assert!(self.accepts(session).await);
+    }
+
+    /// Checks that a disabled person loses their session, and that an admin sees the reason.
+    async fn assert_disabled(&self, name: &str, session: &Value, attribute: &str) {
+        eventually("the session ends", async || !self.accepts(session).await).await;
+        assert_eq!(outcome(&self.sign_in(name).await), "bad_credentials");
+        let reason = format!("the account is disabled; change its {attribute}");
+        self.assert_prints(&self.owner, &format!("admin ldap {name}"), &reason);
     }
 
     /// Runs `chatctl` with this token or else the stored session, and returns all its output.
@@ -295,6 +314,37 @@ async fn openldap_signs_out_only_a_person_whom_it_excludes() {
     assert!(team.accepts(&team.sign_in("bob").await).await);
 }
 
+/// Ann is the only linked account, so no other passes a recheck.
+#[tokio::test(flavor = "multi_thread")]
+async fn openldap_signs_out_a_disabled_person_but_not_one_who_is_locked_out() {
+    let directory = Directory::openldap().await;
+    let url = directory.ldaps.clone();
+    let team = Team::start(1, directory, &[&url], "").await;
+    team.set_policies();
+    let modify = |lines: &str| team.directory.modify(&change("uid=ann", lines));
+    team.directory.modify(
+        "dn: cn=policy,dc=example,dc=org\nobjectClass: device\nobjectClass: pwdPolicy\npwdAttribute: userPassword\n\
+         pwdLockout: TRUE\npwdMaxFailure: 2\npwdLockoutDuration: 3600\n",
+    );
+    modify("add: pwdPolicySubentry\npwdPolicySubentry: cn=policy,dc=example,dc=org");
+    let ann = team.sign_in("ann").await;
+    for _ in 0..2 {
+        assert_eq!(outcome(&team.try_password("ann", "wrong").await), "bad_credentials");
+    }
+    team.assert_only_locked_out("ann", &ann).await;
+
+    modify("replace: pwdAccountLockedTime\npwdAccountLockedTime: 000001010000Z");
+    team.assert_disabled("ann", &ann, "pwdAccountLockedTime").await;
+    modify("delete: pwdAccountLockedTime");
+    let ann = team.sign_in("ann").await;
+    assert!(team.accepts(&ann).await);
+
+    modify(
+        "add: objectClass\nobjectClass: extensibleObject\n-\nadd: nsAccountLock\nnsAccountLock: TRUE",
+    );
+    team.assert_disabled("ann", &ann, "nsAccountLock").await;
+}
+
 async fn hanging_delays_no_chat_request(team: &Team, token: &str) {
     team.directory.signal("STOP");
     let sign_ins = (0..=WAITING_PER_ADDRESS_MAX).map(|_| team.sign_in("ann"));
@@ -353,11 +403,13 @@ async fn openldap_takes_names_and_files_as_people_bring_them() {
     let read = |file| fs::read_to_string(team.cluster.node_dir(1).join(file)).unwrap();
     let (pem, config) = (read("ldap-ca.pem"), read("node.toml"));
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap().to_vec();
-    assert!(config.contains(")(!("));
+    let filter = "(memberOf=cn=chat,dc=example,dc=org)";
+    assert!(config.contains(filter));
+    let wrapped = format!("(&{filter}\\n  (! (pwdAccountLockedTime=000001010000Z)))");
     for (file, contents) in [
         ("ldap-ca.pem", format!("\u{feff}{pem}").into_bytes()),
         ("ldap-ca.pem", der),
-        ("node.toml", config.replace(")(!(", ")\\n  (! (").into_bytes()),
+        ("node.toml", config.replace(filter, &wrapped).into_bytes()),
     ] {
         team.restart_with(file, contents).await;
         assert_eq!(username(&team.sign_in("ann").await), "ann", "{file}");
@@ -411,6 +463,27 @@ async fn samba_ends_an_expired_account_and_keeps_the_search_account_unlocked() {
     assert!(team.accepts(&ann).await && !team.accepts(&bob).await);
     let expired = "bob cannot sign in: the account expired at 2020-01-01T00:00:00Z";
     team.assert_prints(&team.owner, "admin ldap bob", expired);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn samba_signs_out_a_disabled_person_but_not_one_who_is_locked_out() {
+    let directory = Directory::samba(env!("CARGO_TARGET_TMPDIR"));
+    let url = directory.ldaps.clone();
+    let team = Team::start(1, directory, &[&url], "").await;
+    team.set_policies();
+    team.directory.modify(
+        "dn: dc=example,dc=org\nchangetype: modify\nreplace: lockoutThreshold\nlockoutThreshold: 2\n",
+    );
+    let ann = team.sign_in("ann").await;
+    for _ in 0..2 {
+        assert_eq!(outcome(&team.try_password("ann", "wrong").await), "bad_credentials");
+    }
+    team.assert_only_locked_out("ann", &ann).await;
+
+    // Disabled, with a password that never expires.
+    let disable = "replace: userAccountControl\nuserAccountControl: 66050";
+    team.directory.modify(&change("cn=ann,cn=Users", disable));
+    team.assert_disabled("ann", &ann, "userAccountControl").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

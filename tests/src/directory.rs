@@ -199,12 +199,14 @@ fn command(dir: &Path) -> Command {
     command
 }
 
+/// `nsAccountLock` stands in for the attribute of 389 Directory Server.
 fn slapd_config(dir: &Path) -> String {
     let dir = dir.display();
     let schemas = ["core", "cosine", "inetorgperson"]
         .map(|it| format!("include /etc/ldap/schema/{it}.schema\n"));
     format!(
-        "{}modulepath /usr/lib/ldap\nmoduleload back_mdb\nmoduleload memberof\nmoduleload ppolicy\n\
+        "{}attributetype ( 2.16.840.1.113730.3.1.610 NAME 'nsAccountLock' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )\n\
+         modulepath /usr/lib/ldap\nmoduleload back_mdb\nmoduleload memberof\nmoduleload ppolicy\n\
          TLSCertificateFile {dir}/server.pem\nTLSCertificateKeyFile {dir}/server.key\nallow bind_anon_dn\n\
          database mdb\ndirectory {dir}\ndbnosync\nsuffix dc=example,dc=org\n\
          rootdn cn=admin,dc=example,dc=org\nrootpw {ADMIN_PASSWORD}\n\

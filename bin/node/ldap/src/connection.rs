@@ -19,11 +19,33 @@ const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 const FILETIME_EPOCH_S: u64 = 11_644_473_600;
 const FILETIME_TICKS_PER_S: u64 = 10_000_000;
 
+/// The attributes with which an administrator disables an account. A lockout after wrong passwords does not count,
+/// because anybody can cause one.
+const DISABLED_FLAGS: [DisabledFlag; 3] = [
+    // Active Directory's bit `ACCOUNTDISABLE`.
+    DisabledFlag {
+        attribute: "userAccountControl",
+        is_set: |value| value.parse::<i64>().is_ok_and(|flags| flags & 2 != 0),
+    },
+    // 389 Directory Server and FreeIPA.
+    DisabledFlag { attribute: "nsAccountLock", is_set: |value| value.eq_ignore_ascii_case("true") },
+    // OpenLDAP's password policy. The first day of the year 0 means a permanent lock, and any other time a lockout.
+    DisabledFlag {
+        attribute: "pwdAccountLockedTime",
+        is_set: |value| value.starts_with("00000101"),
+    },
+];
+
 const SUCCESS: u32 = 0;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 /// The results of a bind that are about the person: `constraintViolation`, `noSuchObject`,
 /// `inappropriateAuthentication`, `invalidCredentials`, `insufficientAccessRights` and `unwillingToPerform`.
 const REFUSALS: [u32; 6] = [19, 32, 48, 49, 50, 53];
+
+struct DisabledFlag {
+    attribute: &'static str,
+    is_set: fn(&str) -> bool,
+}
 
 /// The reason why a server gave no usable response.
 #[derive(Debug, thiserror::Error)]
@@ -127,6 +149,7 @@ impl Connection {
             "mail",
             "accountExpires",
         ];
+        let attributes = [&attributes[..], &DISABLED_FLAGS.map(|flag| flag.attribute)].concat();
         let search = guard::run(&mut *self.0, |mut ldap| {
             async move {
                 let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(2));
@@ -164,6 +187,11 @@ fn require_success(operation: &'static str, result: &LdapResult) -> Result<(), P
 }
 
 fn to_lookup(entry: &SearchEntry, settings: &Settings) -> Lookup {
+    for DisabledFlag { attribute, is_set } in DISABLED_FLAGS {
+        if values(entry, attribute).into_iter().any(|it| str::from_utf8(it).is_ok_and(is_set)) {
+            return Lookup::Disabled { attribute };
+        }
+    }
     // A filter cannot do this, because it cannot name the present time.
     let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     match expiry_s(entry) {

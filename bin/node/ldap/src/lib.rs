@@ -72,6 +72,11 @@ pub enum Lookup {
     Ambiguous,
     /// One entry matches, but it has no readable login name, or not exactly one id.
     Incomplete,
+    /// One entry matches, but an administrator has disabled it.
+    Disabled {
+        /// The attribute that says so.
+        attribute: &'static str,
+    },
     /// One entry matches, but its `accountExpires` has passed.
     Expired {
         /// That time, in seconds since 1970.
@@ -156,9 +161,11 @@ impl Directory {
         }
         Ok(match self.by_name(name, Some(&self.settings.filter), Some(password)).await? {
             Lookup::One(entry) => Some(entry),
-            Lookup::Missing | Lookup::Ambiguous | Lookup::Incomplete | Lookup::Expired { .. } => {
-                None
-            }
+            Lookup::Missing
+            | Lookup::Ambiguous
+            | Lookup::Incomplete
+            | Lookup::Disabled { .. }
+            | Lookup::Expired { .. } => None,
         })
     }
 

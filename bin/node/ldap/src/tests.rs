@@ -309,6 +309,34 @@ async fn an_account_expires_only_at_a_past_time() {
 }
 
 #[tokio::test]
+async fn an_account_is_disabled_by_an_administrator_and_not_by_a_lockout() {
+    for (attribute, disabled, enabled) in [
+        ("userAccountControl", ["514", "66050"], ["512", "528", "no"]),
+        ("nsAccountLock", ["true", "TRUE"], ["false", "FALSE", ""]),
+        (
+            "pwdAccountLockedTime",
+            ["000001010000Z", "00000101000000Z"],
+            ["20200101000000Z", "0", ""],
+        ),
+    ] {
+        let with = |value: &str| found(&[ann_with(&attribute.to_lowercase(), &[value.as_bytes()])]);
+        for value in enabled {
+            assert!(
+                matches!(lookup(with(value)).await, Ok(Lookup::One(_))),
+                "{attribute}: {value}"
+            );
+        }
+        for value in disabled {
+            let server = Scripted::start(with(value), None).await;
+            let directory = directory(&[&server.url]);
+            assert_eq!(directory.find_id(b"1").await, Ok(Lookup::Disabled { attribute }));
+            assert_eq!(server.count(attribute.as_bytes()), 1, "it is requested by name");
+            assert_eq!(directory.authenticate("ann", "right").await, Ok(None));
+        }
+    }
+}
+
+#[tokio::test]
 async fn servers_are_tried_from_the_last_that_worked() {
     let (broken, working) = (Vec::new(), found(&[]));
     let (broken, working) =

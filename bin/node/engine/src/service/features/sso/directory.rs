@@ -49,7 +49,7 @@ impl DirectoryClient {
         )))
     }
 
-    /// Checks that the entry with this id still matches the filter, and has not expired.
+    /// Checks that the entry with this id still matches the filter, and is neither disabled nor expired.
     pub(super) async fn recheck(&self, service: &Service, id: &[u8]) -> Verdict {
         let Ok(id) = hex::decode(id) else {
             return Verdict::Failed("the account is linked to another provider".to_owned());
@@ -62,6 +62,8 @@ impl DirectoryClient {
                 Verdict::Accepted
             }
             Ok(Lookup::Incomplete) => Verdict::Accepted,
+            // Neither a wrong filter nor a wrong clock can cause this, so no other account has to pass first.
+            Ok(Lookup::Disabled { .. }) => Verdict::Refused,
             Ok(Lookup::Missing | Lookup::Expired { .. }) => Verdict::NoEntry,
             Ok(Lookup::Ambiguous) => {
                 Verdict::Failed("several entries have the same ldap.id_attribute".to_owned())
@@ -88,6 +90,9 @@ impl DirectoryClient {
                 FAILED_BINDS_PERIOD.as_secs() / 60
             ),
             Lookup::One(entry) => return Ok(Ok(entry)),
+            Lookup::Disabled { attribute } => {
+                format!("the account is disabled; change its {attribute} in the directory")
+            }
             Lookup::Expired { at_s } => {
                 let time = at_s.try_into().ok().and_then(rfc3339_seconds).unwrap_or_default();
                 format!("the account expired at {time}; change its accountExpires in the directory")
