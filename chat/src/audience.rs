@@ -12,24 +12,27 @@ use crate::{
     state::State,
 };
 
-impl Event {
-    /// The conversation whose members are the only recipients, and the one other recipient if there is one.
+impl State {
+    /// The conversation whose members are the only recipients of `event`, and the one other recipient if there is one.
     #[must_use]
-    pub const fn conversation_audience(&self) -> Option<(ConversationId, Option<AccountId>)> {
-        match self.audience() {
+    pub fn conversation_audience(
+        &self,
+        event: &Event,
+    ) -> Option<(ConversationId, Option<AccountId>)> {
+        match event.audience() {
             Audience::Member(id, _) | Audience::Members(id) | Audience::Readers(id, _) => {
                 Some((id, None))
             }
-            Audience::MembersAnd(id, also) => Some((id, Some(also))),
+            Audience::MembersAnd(id, also) => {
+                self.bot_departures(event).next().is_none().then_some((id, Some(also)))
+            }
             Audience::Account(_)
             | Audience::Viewers(_)
             | Audience::FormerMembers(_)
             | Audience::Everyone => None,
         }
     }
-}
 
-impl State {
     /// Whether `account` may currently receive `event`.
     #[must_use]
     pub fn sees(&self, account: AccountId, event: &Event) -> bool {
@@ -38,7 +41,11 @@ impl State {
             Audience::Member(id, only) => only == account && self.is_member(account, id),
             Audience::Members(id) => self.is_member(account, id),
             Audience::Readers(id, seq) => self.can_read(account, id, seq),
-            Audience::MembersAnd(id, also) => also == account || self.is_member(account, id),
+            Audience::MembersAnd(id, also) => {
+                also == account
+                    || self.is_member(account, id)
+                    || self.was_member_at_deletion(account, event.index())
+            }
             Audience::Viewers(id) => self.reads(account, id),
             Audience::FormerMembers(index) => self.was_member_at_deletion(account, index),
             Audience::Everyone if self.is_guest(account) => self.guest_sees(account, event),

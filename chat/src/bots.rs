@@ -28,7 +28,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits,
     limits::shrinkable,
-    outcome::{CommandResponse, Event},
+    outcome::{Change, CommandResponse, Event},
     permissions::Permission,
     profiles::Profile,
     rejection::Rejection,
@@ -183,8 +183,29 @@ impl State {
             let members = self.bots_of(manager).filter(|bot| self.is_member(*bot, id));
             for bot in members.collect::<Vec<_>>() {
                 self.leave_channel(entry, bot, id);
+                if self.has_safe_defaults() {
+                    self.tombstones.add_member(entry.index, bot);
+                }
             }
         }
+    }
+
+    /// For the event of a manager who has left a private channel, the same event for each bot that has left too.
+    pub fn bot_departures(&self, event: &Event) -> impl Iterator<Item = Event> {
+        let left = if let Event::Member { index, conversation, change: Change::Left, .. } = *event {
+            Some((index, conversation))
+        } else {
+            None
+        };
+        left.into_iter().flat_map(|(index, conversation)| {
+            let bots = self.tombstones.members_at(index);
+            bots.map(move |account| Event::Member {
+                index,
+                conversation,
+                account,
+                change: Change::Left,
+            })
+        })
     }
 
     /// Checks that an account may be in a private conversation with the people for whom `is_member` holds.

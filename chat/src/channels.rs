@@ -142,7 +142,18 @@ impl State {
         if left.is_some() {
             self.record_departure(id, account, account);
         }
-        Ok((CommandResponse::Left { conversation: id }, left))
+        Ok((self.departure_response(id, 0), left))
+    }
+
+    /// The response to a departure that has taken the channel off this many invites.
+    pub(crate) fn departure_response(&self, id: ConversationId, invites: u32) -> CommandResponse {
+        if self.has_safe_defaults() && !self.has_channel(id) {
+            CommandResponse::ChannelDeleted { conversation: id }
+        } else if invites > 0 {
+            CommandResponse::Removed { conversation: id, invites }
+        } else {
+            CommandResponse::Left { conversation: id }
+        }
     }
 
     /// Removes an account from a channel, if it is a member.
@@ -152,6 +163,12 @@ impl State {
         account: AccountId,
         id: ConversationId,
     ) -> Option<Event> {
+        if self.leaving_abandons(account, id) {
+            self.record_members_at_deletion(entry, id);
+            self.abandon_channel(entry, account, id);
+            let index = entry.index;
+            return Some(Event::ChannelDeleted { index, conversation: id, private: true });
+        }
         self.remove_bots_from(entry, account, id);
         let was_member = self.end_membership(account, id);
         if was_member && self.delete_if_abandoned(id) {

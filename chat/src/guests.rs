@@ -138,6 +138,7 @@ impl State {
         let event = first.and_then(|id| {
             let left = self.leave_channel(entry, guest, id);
             self.record_departure(id, by, guest);
+            self.withdraw_invites_after_removal(guest, id);
             left
         });
         Ok((CommandResponse::SettingChanged, event))

@@ -1,6 +1,8 @@
 //! Invite links: tokens that allow registration, with an expiry, a number of uses and channels to join. An existing
 //! account can use one to join its channels.
 
+mod withdrawal;
+
 use alloc::{string::String, vec::Vec};
 use core::cmp::Reverse;
 
@@ -79,7 +81,7 @@ pub struct InviteView {
     pub channels: Vec<String>,
     /// Set if it creates guests.
     pub guest: Option<GuestTerms>,
-    /// The reason why nobody can join with it for now, or why it should be revoked.
+    /// The reason why nobody can join with it for now.
     pub problem: Option<Problem>,
 }
 
@@ -256,7 +258,14 @@ impl State {
 
     /// The invite that this token is for, if it can still be used.
     pub(crate) fn open_invite(&self, token: &TokenHash, time_us: u64) -> Option<&Invite> {
-        self.invites.get(&self.invite_key(token)).filter(|invite| invite.is_open(time_us))
+        let invite = self.invites.get(&self.invite_key(token)).filter(|it| it.is_open(time_us))?;
+        (!self.has_safe_defaults() || !self.leads_guests_nowhere(invite)).then_some(invite)
+    }
+
+    /// Whether this is a guest invite none of whose channels can be joined.
+    pub(crate) fn leads_guests_nowhere(&self, invite: &Invite) -> bool {
+        let can_join = |id: &ConversationId| self.reads(invite.by, *id) && self.has_capacity(*id);
+        invite.guest.is_some() && !invite.channels.iter().any(can_join)
     }
 
     fn token_of_invite(&self, id: InviteId) -> Option<TokenHash> {
@@ -268,16 +277,6 @@ impl State {
         let over = self.invites.iter().filter(|(_, invite)| !invite.is_open(time_us));
         for token in over.map(|(token, _)| *token).collect::<Vec<_>>() {
             self.invites.remove(&token);
-        }
-    }
-
-    /// Removes a channel from all invites.
-    pub(crate) fn remove_from_invites(&mut self, id: ConversationId) {
-        let affected = self.invites.iter().filter(|(_, invite)| invite.channels.contains(&id));
-        for token in affected.map(|(token, _)| *token).collect::<Vec<_>>() {
-            if let Some(invite) = self.invites.get_mut(&token) {
-                invite.channels.retain(|channel| *channel != id);
-            }
         }
     }
 
@@ -303,7 +302,6 @@ impl State {
         let now_us = now_us.max(self.time_us());
         let open = self.invites.values().filter(|invite| invite.is_open(now_us));
         let open = open.filter(|invite| self.can_invite(invite.by));
-        let conversions = self.conversions();
         let mut all: Vec<_> = open
             .map(|invite| InviteView {
                 id: invite.id,
@@ -312,7 +310,7 @@ impl State {
                 uses: invite.uses,
                 used: invite.used,
                 guest: invite.guest,
-                problem: self.invite_problem(invite, &conversions),
+                problem: self.invite_problem(invite),
                 channels: self.visible_channel_names(reader.unwrap_or(invite.by), &invite.channels),
             })
             .collect();

@@ -12,7 +12,7 @@ use crate::{
     id::AccountId,
     limits::{
         LEVEL_2, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17,
-        LEVEL_18, SWEEP_EVERY,
+        LEVEL_18, LEVEL_19, SWEEP_EVERY,
     },
     request::{RequestId, newest_old},
     state::{SECTIONS, State},
@@ -40,6 +40,7 @@ impl State {
             self.merge_reactions();
         }
         let gains_access_rules = self.level < LEVEL_7 && level >= LEVEL_7;
+        let gains_safe_defaults = !self.has_safe_defaults() && level >= LEVEL_19;
         self.level = self.level.max(level);
         // A restored cluster passes every level again, so these steps must not change a state that is already there.
         if gains_access_rules {
@@ -67,6 +68,11 @@ impl State {
         if level >= LEVEL_18 {
             self.record_earlier_suspensions();
         }
+        if gains_safe_defaults {
+            self.undo.begin_default_period();
+            self.withdraw_outdated_invites();
+            self.revoke_admins_links();
+        }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.
         if is_new && index > SWEEP_EVERY {
@@ -83,6 +89,12 @@ impl State {
             None if self.newest_section().is_some() => LEVEL_6,
             None => 1,
         }
+    }
+
+    /// Whether the rules of [`LEVEL_19`] apply. They also do while a restored cluster passes the lower levels again.
+    #[must_use]
+    pub fn has_safe_defaults(&self) -> bool {
+        self.reached_level >= Some(LEVEL_19)
     }
 
     /// The tag of the last section in this state's checkpoint. A node that does not know it cannot load the checkpoint.

@@ -179,8 +179,11 @@ pub const LEVEL_17: u16 = 17;
 /// The level of release 0.8.0. The state keeps the highest node id, and a channel that is made private leaves all
 /// invites.
 pub const LEVEL_18: u16 = 18;
+/// The level of release 0.9.0. There is an undo period by default, and it covers a channel whose last member leaves.
+/// Removing a person from a private channel takes it off all invites, and only owners receive reset links.
+pub const LEVEL_19: u16 = 19;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = LEVEL_18;
+pub const NEWEST_LEVEL: u16 = LEVEL_19;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;

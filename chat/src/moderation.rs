@@ -89,7 +89,10 @@ impl State {
             self.record_departure(id, by, account);
             self.audit_in(entry, by, id, AuditAction::MemberRemoved { conversation: id, account });
         }
-        Ok((CommandResponse::Left { conversation: id }, left))
+        // This includes somebody who has just left, and could return through a link.
+        let invites =
+            if account == by { 0 } else { self.withdraw_invites_after_removal(account, id) };
+        Ok((self.departure_response(id, invites), left))
     }
 
     /// When the first moderator is named, the implicit one (the longest-standing member) is named too.

@@ -139,9 +139,8 @@ impl State {
     /// Records a change that the current entry makes to a channel.
     pub(crate) fn record_notice(&mut self, id: ConversationId, by: AccountId, kind: NoticeKind) {
         // A private channel is deleted when its last member leaves.
-        let Some(channel) = self.conversations.get(&id).filter(|_| self.level >= LEVEL_14) else {
-            return;
-        };
+        let channel = self.conversations.get(&id).filter(|it| !it.is_deleted());
+        let Some(channel) = channel.filter(|_| self.level >= LEVEL_14) else { return };
         let notice =
             Notice { after_seq: channel.posts.last_seq(), time_us: self.time_us(), by, kind };
         let notices = &mut self.notices.in_channels;
@@ -183,6 +182,15 @@ impl State {
                 if by == account { NoticeKind::Left } else { NoticeKind::Removed(account) },
             );
         }
+    }
+
+    /// The log time at which a channel was made private, or a person was last removed from it.
+    pub(crate) fn last_noticed_exclusion_us(&self, id: ConversationId) -> Option<u64> {
+        let exclusions = entries_of(&self.notices.in_channels, id).filter(|(_, it)| {
+            it.kind == NoticeKind::Private
+                || matches!(it.kind, NoticeKind::Removed(account) if !self.is_bot(account))
+        });
+        exclusions.map(|(_, it)| it.time_us).max()
     }
 
     /// A channel's notices, oldest first.

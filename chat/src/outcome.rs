@@ -47,7 +47,7 @@ pub(crate) enum Audience {
     Members(ConversationId),
     /// Those of the members who can still read the message at this `seq`.
     Readers(ConversationId, u64),
-    /// The members of the channel, and this account though it may have left.
+    /// The members of the channel, and this account though it may have left, as well as the bots that have left with it.
     MembersAnd(ConversationId, AccountId),
     /// Everyone who can see the channel.
     Viewers(ConversationId),
@@ -210,7 +210,7 @@ pub enum CommandResponse {
         /// The number of bytes received so far.
         upto: u64,
     },
-    /// The channel was deleted.
+    /// The channel was deleted, by an owner or, from level 19, because its last member has left.
     ChannelDeleted {
         /// The deleted channel.
         conversation: ConversationId,
@@ -244,6 +244,13 @@ pub enum CommandResponse {
     Scheduled {
         /// Its id.
         id: u64,
+    },
+    /// The account is not a member of the private channel, and some invites no longer add people to that.
+    Removed {
+        /// The channel.
+        conversation: ConversationId,
+        /// The number of those invites.
+        invites: u32,
     },
 }
 

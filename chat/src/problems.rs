@@ -1,8 +1,8 @@
-//! The reasons why a person cannot sign in, a bot has stopped or an invite does not work as intended, as admins see them.
+//! The reasons why a person cannot sign in, a bot has stopped or an invite does not work, as admins see them.
 
 use crate::{
     accounts::{Registration, Role},
-    id::{AccountId, ConversationId},
+    id::AccountId,
     invites::Invite,
     state::State,
 };
@@ -64,16 +64,10 @@ const REGISTRATION_CLOSED: Problem = Problem {
     message: "registration is closed",
     hint: "run `chatctl admin settings --registration invite`, or revoke the invite",
 };
-/// An invite has outlived a channel's conversion below level 18.
-pub const OPENS_PRIVATE_CHANNEL: Problem = Problem {
-    code: "opens_private_channel",
-    message: "its link still opens a channel that has since been made private",
-    hint: "revoke it with `chatctl admin invite --revoke ID`",
-};
 const NO_CHANNELS: Problem = Problem {
     code: "no_channels",
-    message: "its channels are deleted, made private, archived or full, or its creator has left them",
-    hint: "revoke it, and invite the guest to another channel",
+    message: "its channels are deleted, made private, archived or full, or somebody was removed from them, or its creator has left them",
+    hint: "revoke it, and invite the guest again",
 };
 
 impl State {
@@ -128,15 +122,7 @@ impl State {
         }
     }
 
-    pub(crate) fn invite_problem(
-        &self,
-        invite: &Invite,
-        conversions: &[(ConversationId, u64)],
-    ) -> Option<Problem> {
-        // This comes first, because existing accounts can use a link while registration is closed.
-        if self.opens_converted_channel(invite, conversions) {
-            return Some(OPENS_PRIVATE_CHANNEL);
-        }
+    pub(crate) fn invite_problem(&self, invite: &Invite) -> Option<Problem> {
         if self.registration == Registration::Closed {
             return Some(REGISTRATION_CLOSED);
         }
@@ -144,8 +130,6 @@ impl State {
         if self.settings.sso_only && !self.keeps_password(Role::Guest, false) {
             return Some(GUEST_NEEDS_UPGRADE);
         }
-        let can_join =
-            invite.channels.iter().any(|id| self.reads(invite.by, *id) && self.has_capacity(*id));
-        (!can_join).then_some(NO_CHANNELS)
+        self.leads_guests_nowhere(invite).then_some(NO_CHANNELS)
     }
 }

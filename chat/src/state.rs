@@ -510,4 +510,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     sso::moves::SUSPENSIONS,
     sso::directory_entry::DIRECTORY_ENTRIES,
     accounts::usernames::USERNAMES,
+    undo::checkpoint::ABANDONED,
 ];

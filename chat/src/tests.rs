@@ -46,6 +46,7 @@ mod replaced_texts;
 mod requests;
 mod retention;
 mod revocation;
+mod safe_defaults;
 mod scan;
 mod scheduled;
 mod second_factor;

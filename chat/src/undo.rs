@@ -3,7 +3,7 @@
 //! Invariants:
 //! - Each [`Subject`] has at most one pending action. A later change of the same setting replaces it.
 //! - No command makes content expire sooner than one period from now, except an owner's discard. Lowering the period
-//!   is therefore delayed too.
+//!   is therefore delayed too, unless the team has no content yet.
 //! - With a period of 0, nothing is ever pending, and every command has the effect that it had before this feature.
 
 mod channel;
@@ -32,9 +32,11 @@ use crate::{
     uptime::{ExpiryTime, Period, UptimeTable, normal_delay_us},
 };
 
+/// The undo period of a team that has chosen none.
+pub const UNDO_WITHIN_US_DEFAULT: u64 = 7 * DAY_US;
 /// The longest undo period.
 pub const UNDO_WITHIN_US_MAX: u64 = 90 * DAY_US;
-/// Deleted channels whose undo period has not ended.
+/// Channels that an owner has deleted, and whose undo period has not ended.
 pub const DELETED_CHANNELS_MAX: usize = shrinkable(4_096);
 
 /// The thing that a pending action changes. New variants are appended.
@@ -112,11 +114,21 @@ pub(crate) struct Undo {
     members: Map<(ConversationId, AccountId), channel::FormerMember>,
     /// The threads that those members followed, by the `seq` of the root.
     follows: Map<(ConversationId, AccountId, u64), Follow>,
+    /// The deleted channels whose last member has left. Any member can add to them, so they keep their place in the
+    /// limits on channels, and take none of [`DELETED_CHANNELS_MAX`].
+    pub(crate) abandoned: Map<ConversationId, ()>,
     /// Whether the state is from a backup, and the periods have not been restarted yet.
     is_restored: bool,
 }
 
 impl Undo {
+    /// Gives a team without an undo period the default one.
+    pub(crate) const fn begin_default_period(&mut self) {
+        if self.within_us == 0 {
+            self.within_us = UNDO_WITHIN_US_DEFAULT;
+        }
+    }
+
     /// Makes a restored cluster restart the periods, or it would destroy at once what the backup was restored for.
     pub(crate) const fn mark_restored(&mut self) {
         self.is_restored = self.pending.len() > 0;
@@ -228,8 +240,9 @@ impl State {
     ) -> Result<(), Rejection> {
         self.check_permission(by, Permission::SetUndoPeriod)?;
         check_undo_within(within_us)?;
-        let is_lowered = within_us < self.undo.within_us;
-        self.perform_or_delay(entry, by, Delayed::UndoPeriod { within_us }, is_lowered);
+        let has_nothing_to_lose = self.has_safe_defaults() && !self.has_content();
+        let is_destructive = within_us < self.undo.within_us && !has_nothing_to_lose;
+        self.perform_or_delay(entry, by, Delayed::UndoPeriod { within_us }, is_destructive);
         Ok(())
     }
 
@@ -264,6 +277,7 @@ impl State {
         match action {
             Delayed::DeleteChannel { channel, .. } => {
                 self.take_former_members(channel);
+                self.release_abandoned(channel);
                 self.purge_channel(channel);
             }
             Delayed::ChannelRetention { channel, keep, is_capped } => {
@@ -287,13 +301,17 @@ impl State {
     ) -> ExecResult {
         let action = self.visible_pending(by, id)?.action;
         self.check_may_undo(by, action.subject())?;
+        // Admins do not learn of an abandoned channel, and a member must not be able to flood the audit log.
+        let is_audited = !self.is_last_leaver(by, action.subject());
         if let Delayed::DeleteChannel { channel, private, is_default } = action {
             self.restore_channel(channel, name, private, is_default)?;
         } else if name.is_some() {
             return Err(Rejection::NameInvalid);
         }
         self.undo.withdraw(action.subject());
-        self.audit_ending(entry, by, action.subject(), false);
+        if is_audited {
+            self.audit_ending(entry, by, action.subject(), false);
+        }
         Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
     }
 

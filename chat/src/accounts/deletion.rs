@@ -39,6 +39,11 @@ impl State {
         for bot in self.bots_of(account).collect::<Vec<_>>() {
             self.leave_private_channels(entry, bot, |_, _| true);
         }
+        for id in self.account_known(account).conversations.clone().keys() {
+            if self.leaving_abandons(account, *id) {
+                self.abandon_channel(entry, account, *id);
+            }
+        }
         self.api_tokens.remove_of(account, |_| true);
         self.end_other_sessions(account, None);
         let deleted = self.accounts.delete(account).ok_or(Rejection::SessionEnded)?;

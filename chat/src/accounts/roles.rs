@@ -103,6 +103,7 @@ impl State {
         self.drop_resets(account);
         if suspended {
             self.revoke_links_by(account);
+            self.withdraw_invites_after_suspension(account);
         }
     }
 

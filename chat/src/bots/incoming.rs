@@ -132,7 +132,7 @@ impl State {
         AuditAction::Hook { bot, hook, conversation: is_public.then_some(channel), created }
     }
 
-    /// Removes the webhooks of a deleted channel.
+    /// Removes the webhooks of a deleted channel. During its undo period they only refuse posts.
     pub(crate) fn remove_hooks_of(&mut self, channel: ConversationId) {
         for bot in self.bots.clone().keys() {
             self.api_tokens.remove_of(*bot, |token| token.scope == TokenScope::Post(channel));

@@ -19,7 +19,7 @@ impl State {
     /// The conversations that count against [`CHANNELS_MAX`].
     pub(crate) const fn counted_channels(&self) -> usize {
         let exempt = if self.level >= LEVEL_16 { self.quotas.group_dms } else { 0 };
-        self.channels.len().saturating_sub(exempt)
+        (self.channels.len() + self.undo.abandoned.len()).saturating_sub(exempt)
     }
 
     /// Checks that the team may have another channel or group DM.

@@ -1,7 +1,7 @@
 //! Channel deletion: by an owner, or when a private channel loses its last member.
 //!
-//! It has two steps. Hiding ends all access, and purging removes the content. An owner's deletion has the
-//! [undo period](crate::undo) between them.
+//! It has two steps. Hiding ends all access, and purging removes the content. The [undo period](crate::undo) lies
+//! between them, except for an import's empty channels, and below level 19 for a channel whose last member leaves.
 //!
 //! Deletion removes every reference to the channel, with two exceptions that would cost a scan of all accounts:
 //! saved messages and messages hidden by a reader. Queries skip those, and they are purged when their list is full.
@@ -36,7 +36,7 @@ pub(crate) struct Tombstones {
     /// Names of deleted public channels. A name is dropped when its deletion leaves the audit log.
     pub(crate) names: Map<ConversationId, Name>,
     /// Members at the time of deletion, by the index of the deleting entry, and likewise the guests who knew a deleted
-    /// account. At most [`TOMBSTONE_MEMBERS_MAX`].
+    /// account, and the bots that left with their manager. At most [`TOMBSTONE_MEMBERS_MAX`].
     pub(crate) members: Map<(u64, AccountId), ()>,
 }
 
@@ -61,11 +61,8 @@ impl State {
         let id = self.visible_channel(by, name)?;
         self.check_channel_permission(by, ChannelPermission::Delete, id)?;
         self.check_deleted_channels()?;
-        let channel = self.conversation_known(id);
-        let private = channel.is_private_channel();
-        for member in channel.members.keys().copied().collect::<Vec<_>>() {
-            self.tombstones.add_member(entry.index, member);
-        }
+        let private = self.conversation_known(id).is_private_channel();
+        self.record_members_at_deletion(entry, id);
         // Admins read the audit log, and must not learn the name of a private channel from it.
         if !private {
             self.tombstones.names.insert(id, Name::new(name));
@@ -76,7 +73,23 @@ impl State {
         Ok((CommandResponse::ChannelDeleted { conversation: id }, Some(event)))
     }
 
-    /// Deletes a private channel that has no members. Returns whether it did.
+    /// Records the accounts that are to receive the event of a channel's deletion.
+    pub(crate) fn record_members_at_deletion(&mut self, entry: Entry, id: ConversationId) {
+        for member in self.member_ids(id).collect::<Vec<_>>() {
+            self.tombstones.add_member(entry.index, member);
+        }
+    }
+
+    /// Whether this is a private channel that has only the account and its bots, and so must begin its undo period
+    /// if they leave.
+    pub(crate) fn leaving_abandons(&self, account: AccountId, id: ConversationId) -> bool {
+        self.has_safe_defaults()
+            && self.conversation_known(id).is_private_channel()
+            && self.is_member(account, id)
+            && self.member_ids(id).all(|it| it == account || self.bots.get(&it) == Some(&account))
+    }
+
+    /// Deletes a private channel that has no members, without an undo period. Returns whether it did.
     pub(crate) fn delete_if_abandoned(&mut self, id: ConversationId) -> bool {
         let channel = self.conversation_known(id);
         let is_abandoned =
@@ -111,7 +124,9 @@ impl State {
         // While the channel is deleted, it has no moderator who could withdraw this.
         self.undo.withdraw(Subject::ChannelRetention(id));
         self.remove_from_invites(id);
-        self.remove_hooks_of(id);
+        if !self.has_safe_defaults() {
+            self.remove_hooks_of(id);
+        }
     }
 
     /// Removes a hidden channel. Takes time in proportion to its messages.
@@ -120,6 +135,7 @@ impl State {
             unreachable!("channel {id} is deleted once");
         };
         self.quotas.release_channel(id);
+        self.remove_hooks_of(id);
         let mut authors = BTreeSet::new();
         for post in conversation.posts.after(0) {
             if authors.insert(post.author)

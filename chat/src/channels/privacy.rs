@@ -11,7 +11,6 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     id::{AccountId, ConversationId},
-    invites::Invite,
     limits::LEVEL_18,
     name::Name,
     notices::NoticeKind,
@@ -50,29 +49,6 @@ impl State {
         self.audit(entry, by, AuditAction::MadePrivate { conversation: id, name: Name::new(name) });
         let event = Event::MadePrivate { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
-    }
-
-    /// The channels that were made private, each with the log time, as far as the audit log reaches.
-    pub(crate) fn conversions(&self) -> Vec<(ConversationId, u64)> {
-        let conversions = self.audit.values().filter_map(|it| {
-            let AuditAction::MadePrivate { conversation, .. } = it.action else { return None };
-            Some((conversation, it.time_us))
-        });
-        conversions.collect()
-    }
-
-    /// Whether an invite still adds people to a channel that was made private after the invite's creation.
-    pub(crate) fn opens_converted_channel(
-        &self,
-        invite: &Invite,
-        conversions: &[(ConversationId, u64)],
-    ) -> bool {
-        // An invite without a time is from before level 17, and so from before any conversion.
-        conversions.iter().any(|(id, time_us)| {
-            invite.created_us < Some(*time_us)
-                && invite.channels.contains(id)
-                && self.reads(invite.by, *id)
-        })
     }
 
     fn remove_bots_without_manager(&mut self, entry: Entry, by: AccountId, id: ConversationId) {

@@ -32,7 +32,7 @@ pub(crate) struct Quotas {
     created: Map<AccountId, usize>,
     /// The account that added a member to a channel, by member and channel.
     pub(crate) adders: Map<(AccountId, ConversationId), AccountId>,
-    /// The number of group DMs that are not deleted. It is counted again when a checkpoint is read.
+    /// The number of group DMs, without those that an owner has deleted. It is counted again when a checkpoint is read.
     pub(crate) group_dms: usize,
 }
 

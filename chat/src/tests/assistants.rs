@@ -44,6 +44,7 @@ pub(super) fn sample() -> Action {
 fn team() -> (World, MessageId) {
     let mut world = new_team();
     raise(&mut world.state, NEWEST_LEVEL);
+    must(&mut world, "olga", set(Setting::UndoWithin { within_us: 0 }));
     must(&mut world, "olga", set(Setting::LinkPreviews(PreviewScope::All)));
     must(&mut world, "olga", create("links"));
     must(&mut world, "mia", join("links"));
@@ -112,7 +113,6 @@ fn the_mark_is_deleted_with_its_message() {
     ];
     for way in ways {
         let (mut world, message) = team();
-        must(&mut world, "olga", set(Setting::UndoWithin { within_us: 0 }));
         assert_eq!(marks(&world), 1);
         let (actor, action) = way(message);
         must(&mut world, actor, action);

@@ -5,6 +5,7 @@ use alloc::{format, string::String, vec, vec::Vec};
 use super::{
     access_kit::{assert_round_trip, delete_channel, message_id, must, new_team, raise},
     kit::{World, create, join},
+    undo::undo_within,
 };
 use crate::{
     Action, Body, Bytes, ChunkPosition, FileAction, FileChunk, FileId, ImageFormat, MessageId,
@@ -88,6 +89,7 @@ fn a_preview_and_its_image_go_with_the_message_or_the_link() {
     ];
     for (way, is_halfway) in ways.into_iter().flat_map(|it| [(it, false), (it, true)]) {
         let mut world = team();
+        must(&mut world, "olga", undo_within(0));
         let (id, file) = post(&mut world);
         if !is_halfway {
             fetched(&mut world, id.0, Some(file));

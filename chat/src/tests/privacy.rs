@@ -8,11 +8,12 @@ use super::{
     },
     bots::create_bot,
     kit::{World, create, join},
+    safe_defaults::opened_by_links,
     team::{change, invite, is_default, register_by, set_role},
 };
 use crate::{
     Action, ConversationId, Rejection, RetentionPolicy, Role, SetChannel, Setting, TeamAction,
-    limits::{DAY_US, LEVEL_16, LEVEL_17, LEVEL_18, NEWEST_LEVEL},
+    limits::{DAY_US, LEVEL_16, LEVEL_17, LEVEL_18, LEVEL_19, NEWEST_LEVEL},
     link_previews::PreviewScope,
     notices::NoticeKind,
 };
@@ -151,20 +152,17 @@ fn an_old_link_opens_only_its_other_channels() {
 }
 
 #[test]
-fn admins_see_which_links_have_outlived_a_conversion_at_level_17() {
+fn the_rise_to_level_19_closes_the_links_that_have_outlived_a_conversion() {
     let (mut world, _) = team_at(LEVEL_16);
     must(&mut world, "anna", invite(1, 9, &["ops"]));
     raise(&mut world.state, LEVEL_17);
     must(&mut world, "anna", invite(2, 9, &["ops"]));
-    must(&mut world, "anna", invite(3, 9, &[]));
-    // Adam is no member, so his link opens nothing.
-    must(&mut world, "adam", invite(4, 9, &["ops"]));
-    assert_eq!(invite_problems(&world), [None; 4]);
     must(&mut world, "olga", make_private("ops"));
-    must(&mut world, "anna", invite(5, 9, &["ops"]));
+    must(&mut world, "anna", invite(3, 9, &["ops"]));
     raise(&mut world.state, LEVEL_18);
-    let opens = Some("opens_private_channel");
-    assert_eq!(invite_problems(&world), [None, None, None, opens, opens]);
+    assert_eq!(opened_by_links(&world, [1, 2, 3]), [true; 3]);
+    raise(&mut world.state, LEVEL_19);
+    assert_eq!(opened_by_links(&world, [1, 2, 3]), [false, false, true]);
 }
 
 #[test]

@@ -381,7 +381,9 @@ fn format_response(response: CommandResponse) -> String {
         CommandResponse::LoggedOut { session } => format!("session {session} ended"),
         CommandResponse::ChannelCreated { conversation } => format!("conversation {conversation}"),
         CommandResponse::Joined { conversation } => format!("member of {conversation}"),
-        CommandResponse::Left { conversation } => format!("no member of {conversation}"),
+        CommandResponse::Left { conversation } | CommandResponse::Removed { conversation, .. } => {
+            format!("no member of {conversation}")
+        }
         CommandResponse::Invited { conversation, account } => {
             format!("{account} is member of {conversation}")
         }

@@ -41,11 +41,11 @@ pub(super) fn samples() -> [(&'static str, Body); 5] {
     ]
 }
 
-const fn undo_within(within_us: u64) -> Action {
+pub(super) const fn undo_within(within_us: u64) -> Action {
     Action::Team(TeamAction::Set(Setting::UndoWithin { within_us }))
 }
 
-const fn undo(id: u64) -> Action {
+pub(super) const fn undo(id: u64) -> Action {
     Action::Team(TeamAction::Undo { id, name: None })
 }
 
@@ -53,7 +53,7 @@ fn undo_as(id: u64, name: &str) -> Action {
     Action::Team(TeamAction::Undo { id, name: Some(name.into()) })
 }
 
-const fn discard(id: u64) -> Action {
+pub(super) const fn discard(id: u64) -> Action {
     Action::Team(TeamAction::Discard { id, password_generation: 0 })
 }
 
@@ -61,7 +61,7 @@ const fn team_keeps(within_us: u64) -> Action {
     Action::Team(TeamAction::Set(Setting::KeepFor { within_us }))
 }
 
-fn ops_keeps(keep: RetentionPolicy) -> Action {
+pub(super) fn ops_keeps(keep: RetentionPolicy) -> Action {
     change("ops", SetChannel { keep: Some(keep), ..SetChannel::default() })
 }
 
@@ -92,16 +92,16 @@ fn ops(private: bool) -> World {
 }
 
 /// Applies an action that must succeed, and returns its index.
-fn request(world: &mut World, actor: &str, action: Action) -> u64 {
+pub(super) fn request(world: &mut World, actor: &str, action: Action) -> u64 {
     must(world, actor, action);
     world.state.applied()
 }
 
-fn rejection(world: &mut World, actor: &str, action: Action) -> Rejection {
+pub(super) fn rejection(world: &mut World, actor: &str, action: Action) -> Rejection {
     world.act(actor, action).outcome.unwrap_err()
 }
 
-fn pending(world: &World, reader: &str) -> Vec<PendingView> {
+pub(super) fn pending(world: &World, reader: &str) -> Vec<PendingView> {
     world.state.pending_actions(world.id(reader), 0, 9).unwrap()
 }
 

@@ -35,12 +35,15 @@ type Follows = Vec<(u64, Follow)>;
 impl State {
     /// Checks that one more channel can be deleted. A deletion never skips its period for lack of room.
     pub(crate) fn check_deleted_channels(&self) -> Result<(), Rejection> {
-        let is_full =
-            self.undo.within_us > 0 && self.deleted_channels().count() >= DELETED_CHANNELS_MAX;
+        let is_full = self.undo.within_us > 0 && self.deleted_by_owners() >= DELETED_CHANNELS_MAX;
         if is_full { Err(Rejection::TooManyDeletedChannels) } else { Ok(()) }
     }
 
-    pub(super) fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
+    pub(super) fn deleted_by_owners(&self) -> usize {
+        self.deleted_channels().filter(|id| !self.undo.abandoned.contains_key(id)).count()
+    }
+
+    fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
         self.undo
             .pending
             .keys()
@@ -63,6 +66,27 @@ impl State {
         );
     }
 
+    /// Deletes a private channel that is about to lose its last person, who can then undo that.
+    pub(crate) fn abandon_channel(&mut self, entry: Entry, leaver: AccountId, id: ConversationId) {
+        // An account's deletion abandons several channels, and each needs its own id.
+        self.delete_after_period(Entry { is_batch: true, ..entry }, leaver, id);
+        if self.undo.is_pending(Subject::Channel(id)) {
+            self.charge_abandoned(id);
+        }
+    }
+
+    pub(super) fn charge_abandoned(&mut self, id: ConversationId) {
+        if self.undo.abandoned.insert(id, ()).is_none() {
+            self.quotas.group_dms += usize::from(self.conversation_known(id).is_group());
+        }
+    }
+
+    pub(super) fn release_abandoned(&mut self, id: ConversationId) {
+        if self.undo.abandoned.remove(&id).is_some() {
+            self.quotas.group_dms -= usize::from(self.conversation_known(id).is_group());
+        }
+    }
+
     fn record_former_members(&mut self, id: ConversationId) {
         let Some(conversation) = self.conversations.get(&id).cloned() else { return };
         for (&account, member) in conversation.members.iter() {
@@ -81,7 +105,7 @@ impl State {
         }
     }
 
-    fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
+    pub(super) fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
         let from = self.undo.members.after(Bound::Included(&(id, AccountId::default())));
         from.take_while(move |((of, _), _)| *of == id).map(|((_, account), _)| *account)
     }
@@ -134,12 +158,15 @@ impl State {
             return Err(Rejection::ChannelExists);
         }
         let is_group = self.conversation_known(id).is_group();
-        self.check_channel_capacity(is_group)?;
+        if !self.undo.abandoned.contains_key(&id) {
+            self.check_channel_capacity(is_group)?;
+        }
         let returning = self.returning_members(id, private);
         if private && returning.is_empty() {
             return Err(Rejection::ChannelAbandoned);
         }
 
+        self.release_abandoned(id);
         self.channels.insert(Name::new(&name), id);
         self.quotas.group_dms += usize::from(is_group);
         self.tombstones.names.remove(&id);

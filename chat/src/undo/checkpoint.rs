@@ -52,7 +52,7 @@ pub(crate) const PENDING: Section = Section {
         state.undo.pending.push(pending.action.subject(), pending).ok()
     },
     check: |state, policy| {
-        policy.limit(state.deleted_channels().count(), DELETED_CHANNELS_MAX);
+        policy.limit(state.deleted_by_owners(), DELETED_CHANNELS_MAX);
         for (id, _) in channels(state).filter(|(_, it)| it.is_deleted) {
             policy.require(
                 id,
@@ -148,4 +148,15 @@ pub(crate) const PENDING_PERIODS: Section = Section {
             );
         }
     },
+};
+
+pub(crate) const ABANDONED: Section = Section {
+    tag: 106,
+    name: "abandoned_channels",
+    items: |state| all(state.undo.abandoned.keys()),
+    load: |state, bytes| {
+        let id = item::<ConversationId>(bytes)?;
+        state.undo.is_pending(Subject::Channel(id)).then(|| state.charge_abandoned(id))
+    },
+    check: |_, _| {},
 };

@@ -6,7 +6,7 @@ use super::{Delayed, Pending, Subject};
 use crate::{
     accounts::Role,
     command::SystemAction,
-    id::AccountId,
+    id::{AccountId, ConversationId},
     limits,
     permissions::{ChannelPermission, Permission},
     rejection::Rejection,
@@ -29,6 +29,8 @@ pub struct PendingView {
     pub channel: Option<String>,
     /// The new retention or undo period, in microseconds.
     pub within_us: Option<u64>,
+    /// Whether it deletes a private channel because `by` has left it as its last member.
+    pub is_abandoned: bool,
     /// Whether the reader may undo it.
     pub may_undo: bool,
 }
@@ -49,6 +51,13 @@ impl State {
         let mut found: Vec<_> = self.undo.pending.values().filter(is_listed).collect();
         found.sort_unstable_by_key(|it| it.id);
         Ok(found.into_iter().take(limit).map(|it| self.pending_view(reader, *it)).collect())
+    }
+
+    /// The pending deletion of a channel, if `reader` may see it.
+    #[must_use]
+    pub fn pending_deletion(&self, reader: AccountId, id: ConversationId) -> Option<PendingView> {
+        let pending = *self.undo.pending.get(&Subject::Channel(id))?;
+        self.sees_pending(reader, pending.action).then(|| self.pending_view(reader, pending))
     }
 
     /// The action that the leader must propose next, if a period has ended or a backup was restored.
@@ -73,6 +82,7 @@ impl State {
     pub(super) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
         match subject {
             Subject::Channel(_) if self.has_role(by, Role::Owner) => Ok(()),
+            Subject::Channel(_) if self.is_last_leaver(by, subject) && !self.is_guest(by) => Ok(()),
             Subject::Channel(_) => Err(Rejection::NotAllowed),
             Subject::ChannelRetention(id) => {
                 self.check_channel_permission(by, ChannelPermission::Change, id)
@@ -83,8 +93,21 @@ impl State {
         }
     }
 
+    fn is_abandoned(&self, subject: Subject) -> bool {
+        matches!(subject, Subject::Channel(id) if self.undo.abandoned.contains_key(&id))
+    }
+
+    /// Whether the subject is a channel that was deleted because this account has left it.
+    pub(super) fn is_last_leaver(&self, account: AccountId, subject: Subject) -> bool {
+        self.is_abandoned(subject)
+            && self.undo.pending.get(&subject).is_some_and(|it| it.by == account)
+    }
+
     fn sees_pending(&self, reader: AccountId, action: Delayed) -> bool {
         match action.subject() {
+            subject if self.is_abandoned(subject) => {
+                self.has_role(reader, Role::Owner) || self.is_last_leaver(reader, subject)
+            }
             Subject::Channel(id) => {
                 self.has_role(reader, Role::Admin) || self.undo.members.contains_key(&(id, reader))
             }
@@ -120,6 +143,8 @@ impl State {
             | Delayed::FileRetention { within_us }
             | Delayed::UndoPeriod { within_us } => (None, Some(within_us)),
         };
+        let has_nobody_left = matches!(action, Delayed::DeleteChannel { channel, private: true, .. }
+            if self.former_members(channel).next().is_none());
         PendingView {
             id,
             subject: action.subject(),
@@ -127,7 +152,8 @@ impl State {
             due_us,
             channel: channel.and_then(|id| Some(self.channel_at(id)?.name.clone())),
             within_us,
-            may_undo: self.check_may_undo(reader, action.subject()).is_ok(),
+            is_abandoned: self.is_abandoned(action.subject()),
+            may_undo: !has_nobody_left && self.check_may_undo(reader, action.subject()).is_ok(),
         }
     }
 }

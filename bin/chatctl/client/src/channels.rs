@@ -5,7 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Client, ClientError, Page, Person, User, client::call::IdempotencyKey, pagination::page_query,
+    Client, ClientError, Page, PendingAction, Person, User,
+    client::call::{Call, IdempotencyKey},
+    pagination::page_query,
 };
 
 /// A channel.
@@ -22,6 +24,19 @@ pub struct Channel {
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
+}
+
+/// The effects of a departure, besides the end of the membership.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Departure {
+    /// Whether the channel was deleted, because it is private and has lost its last member.
+    pub channel_deleted: bool,
+    /// That deletion, during its undo period.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<PendingAction>,
+    /// The number of invites that no longer add people to the channel.
+    pub invites_changed: u32,
 }
 
 impl Client {
@@ -80,7 +95,7 @@ impl Client {
             .json()
     }
 
-    /// Permanently deletes a channel with its messages and files.
+    /// Deletes a channel with its messages and files. This is permanent once the undo period has ended.
     pub async fn delete_channel(&self, channel: &str) -> Result<(), ClientError> {
         self.write(Method::DELETE, vec!["channels", channel], None, IdempotencyKey::Fresh).await?;
         Ok(())
@@ -117,11 +132,17 @@ impl Client {
         Ok(())
     }
 
-    /// Leaves a channel.
-    pub async fn leave(&self, channel: &str) -> Result<(), ClientError> {
-        self.write(Method::POST, vec!["channels", channel, "leave"], None, IdempotencyKey::Fresh)
-            .await?;
-        Ok(())
+    /// Leaves a channel. A private channel is deleted when its last member leaves.
+    pub async fn leave(&self, channel: &str) -> Result<Departure, ClientError> {
+        self.depart(Method::POST, vec!["channels", channel, "leave"]).await
+    }
+
+    async fn depart(&self, method: Method, path: Vec<&str>) -> Result<Departure, ClientError> {
+        let (query, key) = (vec![("report", "true".to_owned())], IdempotencyKey::Fresh);
+        let call = Call { method, path, query, body: None, key, anonymous: false };
+        let response = self.call(&call).await?;
+        // A node of 0.8.0 sends no report.
+        if response.body.is_empty() { Ok(Departure::default()) } else { response.json() }
     }
 
     /// Invites a user to a private channel.
@@ -149,11 +170,9 @@ impl Client {
         self.get(vec!["channels", channel, "members"], page_query(None, after, None)).await
     }
 
-    /// Removes a user from a channel.
-    pub async fn remove_member(&self, channel: &str, user: &str) -> Result<(), ClientError> {
-        let path = vec!["channels", channel, "members", user];
-        self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;
-        Ok(())
+    /// Removes a user from a channel. A private channel is also taken off all existing invites.
+    pub async fn remove_member(&self, channel: &str, user: &str) -> Result<Departure, ClientError> {
+        self.depart(Method::DELETE, vec!["channels", channel, "members", user]).await
     }
 
     /// Grants or revokes a member's channel moderator role.

@@ -30,6 +30,9 @@ pub struct PendingAction {
     /// The time by which its content is erased from all disks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erased_by: Option<String>,
+    /// Whether it deletes a private channel because `by` was its last member, and has left.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub last_member_left: bool,
     /// Whether the caller may undo it.
     pub may_undo: bool,
 }

@@ -2,18 +2,18 @@
 
 use std::io::{self, IsTerminal};
 
-use chat::{channels::titles::check_title, problems::OPENS_PRIVATE_CHANNEL};
+use chat::channels::titles::check_title;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::admin::undo::{deletion_warning, note_pending};
+use super::admin::undo::{deletion_warning, how_to_undo, note_pending};
 use crate::{
-    Channel, ClientError,
+    Channel, ClientError, Departure,
     app::{App, Pagination},
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
-    fields::{ChannelFields, ProblemFields},
+    fields::ChannelFields,
     output::{account_name, format_retention, guest_mark, visible_line},
 };
 
@@ -35,7 +35,7 @@ pub(crate) enum ChannelCommand {
     /// Join a channel
     #[command(after_help = "Example:\n  chatctl channel join general")]
     Join { name: ChannelName },
-    /// Leave a channel; a private channel is deleted when its last member leaves
+    /// Leave a channel; if you are the last member of a private one, it is deleted, which you can undo
     #[command(after_help = "Example:\n  chatctl channel leave general")]
     Leave { name: ChannelName },
     /// Add a user or a bot to a channel
@@ -57,7 +57,7 @@ pub(crate) enum ChannelCommand {
     /// Rename a channel, keeping its messages and members
     #[command(after_help = "Example:\n  chatctl channel rename ops on-call")]
     Rename { name: ChannelName, to: ChannelName },
-    /// Remove a user from a channel
+    /// Remove a user from a channel; a private channel is also taken off all invite links
     #[command(after_help = "Example:\n  chatctl channel kick general @bob")]
     Kick { name: ChannelName, user: Name },
     /// Archive a channel, making it read-only
@@ -227,8 +227,31 @@ async fn join(app: &App, name: &str) -> Result<(), ClientError> {
 }
 
 async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
-    app.client()?.leave(name).await?;
-    app.output.done(&json!({"channel": name, "member": false}), &format!("left #{name}"))
+    let departure = app.client()?.leave(name).await?;
+    let object = json!({"channel": name, "member": false});
+    report_departure(app, object, &format!("left #{name}"), &departure)
+}
+
+/// Prints the end of a membership, and what else it has caused.
+fn report_departure(
+    app: &App,
+    mut object: Value,
+    text: &str,
+    departure: &Departure,
+) -> Result<(), ClientError> {
+    object["channel_deleted"] = departure.channel_deleted.into();
+    object["invites_changed"] = departure.invites_changed.into();
+    let effect = match departure.invites_changed {
+        _ if departure.channel_deleted => ", which had no other member and was deleted".to_owned(),
+        0 => String::new(),
+        1 => "; 1 invite link no longer adds people to it".to_owned(),
+        count => format!("; {count} invite links no longer add people to it"),
+    };
+    app.output.done(&object, &format!("{text}{effect}"))?;
+    if let Some(pending) = &departure.pending {
+        app.output.note(&format!("note: {}", how_to_undo(&app.output, pending)));
+    }
+    Ok(())
 }
 
 async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
@@ -246,20 +269,7 @@ async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientErro
     } else {
         client.make_channel_private(name).await?
     };
-    app.output.done(&channel, &text(&channel))?;
-    // The channel is private whether or not the invites can be listed.
-    for invite in client.invites().await.unwrap_or_default() {
-        let problem = ProblemFields::from(&invite.more).problem;
-        if invite.channels.iter().any(|it| it == name)
-            && problem.is_some_and(|it| it.code == OPENS_PRIVATE_CHANNEL.code)
-        {
-            app.output.note(&format!(
-                "The link of invite {id} still opens #{name}: revoke it with `chatctl admin invite --revoke {id}`.",
-                id = invite.id
-            ));
-        }
-    }
-    Ok(())
+    app.output.done(&channel, &text(&channel))
 }
 
 async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
@@ -302,9 +312,9 @@ async fn change(app: &App, name: &str, change: Value) -> Result<(), ClientError>
 }
 
 async fn kick(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
-    app.client()?.remove_member(name, user).await?;
+    let departure = app.client()?.remove_member(name, user).await?;
     let object = json!({"channel": name, "user": user, "member": false});
-    app.output.done(&object, &format!("removed {user} from #{name}"))
+    report_departure(app, object, &format!("removed {user} from #{name}"), &departure)
 }
 
 async fn set_moderator(

@@ -59,7 +59,7 @@ pub use self::{
     features::{
         account::{Account, NewSession},
         activity, api_tokens, assistants, bot_sockets,
-        channel::{ChangeChannel, NewChannel},
+        channel::{ChangeChannel, Departure, NewChannel},
         claim_links, device_snapshots, email, ephemeral, export,
         file::{Download, FileProgress},
         hooks, import,

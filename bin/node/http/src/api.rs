@@ -14,6 +14,7 @@ pub(crate) mod claim_links;
 pub(crate) mod closed_dms;
 pub(crate) mod cluster;
 pub(crate) mod commands;
+pub(crate) mod departures;
 mod device_snapshots;
 pub(crate) mod downloads;
 pub(crate) mod email;
@@ -144,6 +145,7 @@ const TABLES: &[Table] = &[
     bots::TABLE,
     buttons::TABLE,
     channels::TABLE,
+    departures::TABLE,
     claim_links::TABLE,
     closed_dms::TABLE,
     cluster::TABLE,

@@ -153,6 +153,7 @@ pub const PARSERS: &[Parser] = &[
     query::<api::users::UsersQuery>("UsersQuery"),
     query::<api::ldap::LdapQuery>("LdapQuery"),
     query::<api::channels::TitleQuery>("TitleQuery"),
+    query::<api::departures::ReportQuery>("ReportQuery"),
     query::<api::threads::ThreadsQuery>("ThreadsQuery"),
     query::<api::presence::PresenceQuery>("PresenceQuery"),
     query::<wire::Paging>("Paging"),

@@ -41,6 +41,8 @@ pub(crate) fn deferred(state: &State, command: &Command, event: &Event) -> Optio
         (Topic::Reactions { conversation, seq }, account, emoji.clone())
     } else if let Event::Member { conversation, account, .. } = *event
         && is_large(conversation)
+        // A digest would not reach the bots that leave with their manager.
+        && state.bot_departures(event).next().is_none()
     {
         (Topic::Members(conversation), account, String::new())
     } else if let Event::AccountChanged { account, .. } = *event

@@ -30,7 +30,7 @@ pub(crate) struct SettingsArgs {
     /// Message retention, unless a channel overrides it: 5s to 36500d, or forever
     #[arg(long, value_name = "TIME")]
     retention: Option<RetentionPeriod>,
-    /// Period in which deleting a channel or shortening a retention can be undone: 0 to 90d
+    /// Period in which deleting a channel or shortening a retention can be undone: 0 to 90d, 7d by default
     #[arg(long, value_name = "TIME", value_parser = seconds_or_zero)]
     undo_within: Option<u64>,
     /// Send push notifications to phones and closed browsers
@@ -82,7 +82,7 @@ Example:
   chatctl admin settings --name 'Acme Inc.'
   chatctl admin settings --registration closed
   chatctl admin settings --erase-within 12h
-  chatctl admin settings --undo-within 7d --retention 365d
+  chatctl admin settings --undo-within 30d --retention 365d
   chatctl admin settings --push on --require-2fa on
   chatctl admin settings --link-previews public --call-url 'https://meet.example.org/{room}'
   chatctl admin settings --sso-signup on --sso-group staff --password-login off
@@ -163,11 +163,12 @@ mod tests {
 
     #[test]
     fn settings_are_shown_in_their_input_format() {
+        assert_eq!(whole_seconds(&format_seconds(694_861)), Ok(694_861));
         let text_of = |settings| text(&serde_json::from_value(settings).unwrap());
-        let shown = "registration    invite\nerase-within    1h 30m\nretention       ";
+        let shown = "registration    invite\nerase-within    1 hour 30 minutes\nretention       ";
         let mut settings = json!({"registration": "invite", "erase_within": 5400});
         assert_eq!(text_of(settings.clone()), format!("{shown}forever"));
         (settings["retention"], settings["password_login"]) = (json!(86_400), json!(false));
-        assert_eq!(text_of(settings), format!("{shown}1d\npassword-login  off"));
+        assert_eq!(text_of(settings), format!("{shown}1 day\npassword-login  off"));
     }
 }

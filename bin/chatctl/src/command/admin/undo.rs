@@ -7,7 +7,7 @@ use crate::{
     ClientError, PAGE_ITEMS_MAX, PendingAction, PendingActions,
     app::{App, Pagination},
     args::ChannelName,
-    output::{format_retention, format_seconds, visible_line},
+    output::{Output, format_retention, format_seconds, visible_line},
     password_input::PasswordArgs,
     reauthentication::CurrentPassword,
 };
@@ -19,7 +19,7 @@ Example:
   chatctl admin undo 4711 --name old-general
   chatctl admin undo 4711 --discard
 
-Actions are pending only if an owner has set `chatctl admin settings --undo-within`.";
+Actions stay pending for 7 days, unless an owner has changed `chatctl admin settings --undo-within`.";
 
 #[derive(Args, Debug)]
 pub(crate) struct UndoArgs {
@@ -41,7 +41,7 @@ pub(super) async fn run(app: &App, args: UndoArgs) -> Result<(), ClientError> {
         let fetch =
             async |after: Option<&str>, limit| Ok(client.pending_actions(after, limit).await?.page);
         let row = |action: &PendingAction| {
-            format!("{} {}: {}", action.id, visible_line(&action.by), describe(app, action))
+            format!("{} {}: {}", action.id, visible_line(&action.by), describe(&app.output, action))
         };
         return app.list(Pagination { limit: u64::MAX, after: None }, fetch, row).await;
     };
@@ -56,12 +56,15 @@ pub(super) async fn run(app: &App, args: UndoArgs) -> Result<(), ClientError> {
         .done(&json!({"id": id.to_string(), "undone": true}), &format!("action {id} was undone"))
 }
 
-fn describe(app: &App, pending: &PendingAction) -> String {
+fn describe(output: &Output, pending: &PendingAction) -> String {
     let channel = pending.channel.as_ref();
     let channel = channel
         .map_or_else(|| "a private channel".to_owned(), |name| format!("#{}", visible_line(name)));
     let period = format_retention(pending.period);
     let what = match pending.action.as_str() {
+        "delete_channel" if pending.last_member_left => {
+            format!("{channel} has no member left, and its deletion becomes permanent")
+        }
         "delete_channel" => format!("the deletion of {channel} becomes permanent"),
         "channel_retention" => format!("the retention of {channel} becomes {period}"),
         "retention" => format!("the team's retention becomes {period}"),
@@ -74,12 +77,8 @@ fn describe(app: &App, pending: &PendingAction) -> String {
     let erased = pending
         .erased_by
         .as_ref()
-        .map(|time| format!(", erased by {}", app.output.time_with_offset(time)));
-    format!(
-        "{what} at {}{}",
-        app.output.time_with_offset(&pending.until),
-        erased.unwrap_or_default()
-    )
+        .map(|time| format!(", erased by {}", output.time_with_offset(time)));
+    format!("{what} at {}{}", output.time_with_offset(&pending.until), erased.unwrap_or_default())
 }
 
 /// Formats an undo period as `--undo-within` takes it.
@@ -109,13 +108,18 @@ pub(in crate::command) async fn deletion_warning(app: &App) -> String {
     }
 }
 
+/// Describes an action that the user has just requested, with the command that undoes it.
+pub(in crate::command) fn how_to_undo(output: &Output, pending: &PendingAction) -> String {
+    let who = if pending.may_undo { "to undo it, run" } else { "an owner can undo it with" };
+    format!("{}; {who}: chatctl admin undo {}", describe(output, pending), pending.id)
+}
+
 /// Says when a change that has just succeeded takes effect, and when its content is gone.
 pub(in crate::command) async fn note_pending(app: &App, action: &str, channel: Option<&str>) {
     let Some(PendingActions { page, erase_within, .. }) = all_pending(app).await else { return };
     let is_it = |it: &&PendingAction| it.action == action && it.channel.as_deref() == channel;
     if let Some(pending) = page.items.iter().rfind(is_it) {
-        let (what, id) = (describe(app, pending), pending.id);
-        app.output.note(&format!("note: {what}; to undo it, run: chatctl admin undo {id}"));
+        app.output.note(&format!("note: {}", how_to_undo(&app.output, pending)));
     } else if action != "undo_within" && !app.output.is_json() {
         let deadline = format_seconds(erase_within);
         app.output

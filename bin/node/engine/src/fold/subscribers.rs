@@ -197,7 +197,7 @@ impl Subscribers {
         wakeups: &mut Vec<Arc<Wakeup>>,
     ) {
         let (recipients, also) =
-            match (audience.only_for, event.and_then(Event::conversation_audience)) {
+            match (audience.only_for, event.and_then(|it| state.conversation_audience(it))) {
                 (Some([one, other]), _) => (Recipients::Account(one), Some(other)),
                 (None, Some((conversation, also))) => (Recipients::Members(conversation), also),
                 (None, None) => (Recipients::Everyone, None),

@@ -97,25 +97,11 @@ super::table! {
         responses((status = 200, description = "The channel", body = Channel)),
     }
 
-    /// Leave a channel. A private channel is deleted when its last member leaves.
-    post "/v1/channels/{name}/leave" => leave [guest] {
-        tag = "channel",
-        params(("name" = schema::Name, Path)),
-        responses((status = 204, description = "You left the channel")),
-    }
-
     /// List the members of a channel.
     get "/v1/channels/{name}/members" => members [guest] {
         tag = "channel",
         params(("name" = schema::Name, Path), Fresh, Paging),
         responses((status = 200, description = "A page of members", body = Page<MemberItem>)),
-    }
-
-    /// Remove a user from a channel.
-    delete "/v1/channels/{name}/members/{user}" => remove_member {
-        tag = "channel",
-        params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-        responses((status = 204, description = "The user is no longer a member")),
     }
 
     /// Make a member a channel moderator.
@@ -187,16 +173,6 @@ async fn join(
     Ok(Json(call.join(caller, key.id, &name).await?.into()))
 }
 
-async fn leave(
-    call: RequestContext,
-    caller: Caller,
-    key: Key,
-    Segment(name): Segment,
-) -> Result<StatusCode, ApiError> {
-    call.leave(caller, key.id, &name).await?;
-    Ok(StatusCode::NO_CONTENT)
-}
-
 async fn members(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -260,16 +236,6 @@ async fn check_id(
     let Some(id) = id else { return Ok(()) };
     let id = parse_id(id).ok_or_else(|| ApiError::malformed("`id` must be a channel id"))?;
     Ok(call.require_channel_id(caller, key.id, name, id).await?)
-}
-
-async fn remove_member(
-    call: RequestContext,
-    caller: Caller,
-    key: Key,
-    Segments(name, user): Segments,
-) -> Result<StatusCode, ApiError> {
-    call.remove_member(caller, key.id, &name, &user).await?;
-    Ok(StatusCode::NO_CONTENT)
 }
 
 async fn add_moderator(

@@ -139,8 +139,7 @@ pub(crate) struct Invitation {
     /// The reason why the relay has not accepted that mail.
     #[serde(skip_serializing_if = "Option::is_none")]
     delivery_error: Option<String>,
-    /// The reason why nobody can join with it for now, or `opens_private_channel` if it still adds people to a channel
-    /// that was made private after its creation.
+    /// The reason why nobody can join with it for now.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<Problem>,
 }

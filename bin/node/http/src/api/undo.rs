@@ -18,7 +18,7 @@ use crate::schema;
 use crate::{
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::parse_id,
+    wire::{is_false, parse_id},
 };
 
 super::table! {
@@ -30,7 +30,8 @@ super::table! {
 
     /// Withdraw a pending action, or restore a deleted channel.
     ///
-    /// Only owners can restore a channel. Whoever may change a setting may withdraw its pending change.
+    /// Owners can restore a channel, and so can the member who left it last. Whoever may change a setting may withdraw
+    /// its pending change.
     post "/v1/undo/{id}" => undo {
         tag = "admin",
         params(("id" = schema::DecimalId, Path)),
@@ -125,7 +126,7 @@ struct PendingActions {
 /// An action that waits for the end of its undo period.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-struct PendingAction {
+pub(super) struct PendingAction {
     #[cfg_attr(test, schema(value_type = schema::DecimalId))]
     id: String,
     /// `delete_channel`, `channel_retention`, `retention`, `file_retention` or `undo_within`.
@@ -146,13 +147,17 @@ struct PendingAction {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     erased_by: Option<String>,
+    /// True if it deletes a private channel because `by` was its last member, and has left; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    last_member_left: bool,
     /// Whether you may undo it.
     may_undo: bool,
 }
 
 impl PendingAction {
-    fn new(view: PendingView, erase_within_us: u64) -> Self {
-        let PendingView { id, subject, by, due_us, channel, within_us, may_undo } = view;
+    pub(super) fn new(view: PendingView, erase_within_us: u64) -> Self {
+        let PendingView { id, subject, by, due_us, channel, within_us, is_abandoned, may_undo } =
+            view;
         Self {
             id: id.to_string(),
             action: action_name(subject),
@@ -162,6 +167,7 @@ impl PendingAction {
             until: rfc3339(due_us),
             erased_by: (subject != Subject::UndoPeriod)
                 .then(|| rfc3339(due_us.saturating_add(erase_within_us))),
+            last_member_left: is_abandoned,
             may_undo,
         }
     }

@@ -139,7 +139,8 @@ fn full_disks(view: &ClusterView) -> Option<NodeFinding> {
         Some(format!("{} on the host of node {}", format_size(node.bytes_to_free?), node.id))
     }));
     let how = if on_hosts.is_empty() {
-        "delete other files there, or channels or files in the chat, until more than storage.reserve_bytes is left"
+        "delete other files there, or channels or files in the chat, until more than storage.reserve_bytes is left; \
+         a deleted channel keeps its space until an owner runs `chatctl admin undo ID --discard`"
             .to_owned()
     } else {
         format!(

@@ -1,9 +1,9 @@
 //! Channels: creation, listing, membership and moderation.
 
 use chat::{
-    Action, ChannelPage, ChannelView, CommandResponse, MemberPage, Rejection, RequestId,
+    Accepted, Action, ChannelPage, ChannelView, CommandResponse, MemberPage, Rejection, RequestId,
     RetentionPolicy, SetChannel, TeamAction, batch::Part, channels::titles::check_title, limits,
-    normalize,
+    normalize, undo::PendingView,
 };
 
 use super::{account::validate_new_name, users::lookup_username};
@@ -43,6 +43,17 @@ pub struct NewChannel<'a> {
     pub topic: &'a str,
     /// Whether only its members can see it.
     pub private: bool,
+}
+
+/// The effects of a departure, besides the end of the membership.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Departure {
+    /// Whether the channel was deleted, because it is private and has lost its last member.
+    pub is_channel_deleted: bool,
+    /// That deletion during its undo period, and the erasure deadline in microseconds.
+    pub pending: Option<(PendingView, u64)>,
+    /// The number of invites that no longer add people to the channel.
+    pub invites_changed: u32,
 }
 
 impl RequestContext {
@@ -141,10 +152,26 @@ impl RequestContext {
         request: RequestId,
         channel: &str,
         user: &str,
-    ) -> Result<(), ServiceError> {
+    ) -> Result<Departure, ServiceError> {
         let (channel, user) = (lookup_channel_name(channel)?, lookup_username(user)?);
         let action = TeamAction::RemoveMember { channel, user };
-        self.execute_team_action(caller, request, action).await.map(drop)
+        Ok(self.departure(caller, self.execute_team_action(caller, request, action).await?))
+    }
+
+    fn departure(&self, caller: Caller, accepted: Accepted) -> Departure {
+        if let CommandResponse::ChannelDeleted { conversation } = accepted.response {
+            let pending = self.read_untracked(|state| {
+                Some((
+                    state.pending_deletion(caller.account, conversation)?,
+                    state.erase_within_us(),
+                ))
+            });
+            Departure { is_channel_deleted: true, pending, ..Departure::default() }
+        } else if let CommandResponse::Removed { invites, .. } = accepted.response {
+            Departure { invites_changed: invites, ..Departure::default() }
+        } else {
+            Departure::default()
+        }
     }
 
     /// Grants or revokes the channel moderator role.
@@ -216,10 +243,9 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         channel: &str,
-    ) -> Result<(), ServiceError> {
-        self.execute(caller, request, Action::Leave { channel: lookup_channel_name(channel)? })
-            .await
-            .map(drop)
+    ) -> Result<Departure, ServiceError> {
+        let action = Action::Leave { channel: lookup_channel_name(channel)? };
+        Ok(self.departure(caller, self.execute(caller, request, action).await?))
     }
 
     /// Deletes a channel with its messages and files. This is permanent once the undo period has ended.

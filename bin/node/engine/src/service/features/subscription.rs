@@ -12,7 +12,7 @@ mod digest;
 
 use std::{future::poll_fn, task::Poll};
 
-use chat::{AccountId, Event, MessageMeta, MessageView, State};
+use chat::{AccountId, Change, Event, MessageMeta, MessageView, State};
 use machine::SMALL_AUDIENCE_MAX;
 use tokio::sync::watch;
 
@@ -219,7 +219,7 @@ impl Subscription {
             let last = events.last().map(|last| last.index);
             let is_needed = |it: &&BufferedEvent| {
                 Some(it.index) == last
-                    || it.event.conversation_audience().is_none()
+                    || state.conversation_audience(&it.event).is_none()
                     || state.sees(reader, &it.event)
             };
             events
@@ -240,6 +240,7 @@ impl Subscription {
                     | Event::AccountRenamed { .. }
                     | Event::ChannelDeleted { .. }
                     | Event::InviteAccepted { .. }
+                    | Event::Member { change: Change::Left, .. }
                     | Event::Preference { .. }
             ) {
                 let implied =

@@ -266,8 +266,8 @@ fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
     Some(format!("#{channel}"))
 }
 
-/// The membership events that a channel's deletion or return, or an accepted invite, implies, the preferences of a
-/// batch, and the resync after a rename.
+/// The membership events that a channel's deletion or return, a manager's departure or an accepted invite implies, the
+/// preferences of a batch, and the resync after a rename.
 pub(super) fn implied_events(
     state: &State,
     reader: AccountId,
@@ -287,6 +287,13 @@ pub(super) fn implied_events(
         let own = parts.iter().filter_map(Part::preference).filter(|_| account == reader);
         return own
             .map(|(key, value)| ClientEvent::Preference { key: key.into(), value: value.into() })
+            .collect();
+    }
+    if let Event::Member { .. } = buffered.event {
+        let bots = state.bot_departures(&buffered.event);
+        let visible = bots.filter(|_| state.sees(reader, &buffered.event));
+        return visible
+            .filter_map(|it| client_event(state, reader, it, buffered, || None))
             .collect();
     }
     let Event::InviteAccepted { index, account } = buffered.event else {

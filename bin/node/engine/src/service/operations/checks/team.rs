@@ -5,7 +5,7 @@ use advice::Advice;
 use chat::{
     AccountId, State,
     bots::BotView,
-    problems::{OPENS_PRIVATE_CHANNEL, Problem, REFUSED},
+    problems::{Problem, REFUSED},
 };
 
 use super::{Code, NodeFinding};
@@ -47,10 +47,7 @@ impl Service {
             });
         let invites = state.open_invites(Some(admin), now_us).into_iter();
         let invites = invites.filter_map(|it| {
-            let problem = it.problem?;
-            let verdict =
-                if problem == OPENS_PRIVATE_CHANNEL { "is outdated" } else { "does not work" };
-            Some(describe(&format!("invite {} {verdict}", it.id), problem))
+            Some(describe(&format!("invite {} does not work", it.id), it.problem?))
         });
         [
             findings(Code::BotProblem, "chatctl bots", bots),
