@@ -571,11 +571,12 @@ export class App {
 
   async quit(label) {
     await this.marks.hurry();
-    await this.api.post(`/v1/channels/${label.slice(1)}/leave`);
+    const departure = await this.api.post(`/v1/channels/${label.slice(1)}/leave?report=true`);
     dropMessages(this.store.setMember(label, false));
     this.channels.delete(label);
     if (this.route.label === label) this.go(null);
     this.tell();
+    return departure;
   }
 
   // ---- notices -------------------------------------------------------------------------------
@@ -584,7 +585,7 @@ export class App {
   toast(what, deleted) {
     if (what.code === 'left') return;
     const toast = typeof what === 'string' ? { text: what, code: '', deleted, id: Math.random() } : { text: reason(what), code: what.code ?? '', id: Math.random() };
-    this.toasts = [...this.toasts.slice(-2), toast];
+    this.toasts = [...this.toasts.filter((one) => !deleted || one.deleted !== deleted).slice(-2), toast];
     setTimeout(() => {
       this.toasts = this.toasts.filter((one) => one !== toast);
       this.tell();

@@ -200,8 +200,9 @@ export class Team {
     this.app.tell();
   }
 
-  putOut(label, user) {
-    return this.app.api.call('DELETE', `/v1/channels/${label.slice(1)}/members/${user}`);
+  async putOut(label, user) {
+    const departure = await this.app.api.call('DELETE', `/v1/channels/${label.slice(1)}/members/${user}?report=true`);
+    return departure?.invites_changed ?? 0;
   }
 
   /** Lets somebody run a channel too, or no longer. */

@@ -1,4 +1,4 @@
-// The undo period: an owner sets it, restores a deleted channel, and withdraws a retention.
+// The undo period: an owner sets it, restores a deleted channel, and withdraws a retention. A last member returns.
 
 import assert from "node:assert/strict";
 
@@ -14,12 +14,15 @@ export async function play(stage) {
   stage.mayBeRefused(404, 409);
   await retentionIsWithdrawn(ann);
   await channelIsRestored(ann, ben, cleo);
+  await lastMemberReturns(ben, cleo);
 }
 
 /** @param {Person} ann */
 async function retentionIsWithdrawn(ann) {
   await ann.at("open-team").click();
   await ann.at("team-rules").click();
+  await eventually("the period is a week", async () => (await ann.at("undo-within").inputValue()) === "604800");
+  await ann.at("undo-within").selectOption("0");
   await ann.at("undo-suggestion").waitFor();
   await ann.at("undo-within").selectOption("604800");
   await ann.at("undo-suggestion").waitFor({ state: "hidden" });
@@ -60,4 +63,21 @@ async function channelIsRestored(ann, ben, cleo) {
   await eventually("the lists are empty", async () => (await ann.at("pending-action").count()) + (await ben.at("pending-action").count()) === 0);
   await ben.open("#old-plans");
   await ben.sees("the old plan");
+}
+
+/**
+ * @param {Person} ben
+ * @param {Account} cleo
+ */
+async function lastMemberReturns(ben, cleo) {
+  await ben.createChannel("board", { isPrivate: true });
+  await ben.say("the budget");
+  await ben.at("leave").click();
+  await ben.at("confirm-dialog").getByText(/last member.* can be undone until/).waitFor();
+  await ben.confirm();
+  await ben.at("toast").getByText("You were the last member").waitFor();
+  assert.deepEqual((await cleo.must("GET", "/v1/undo")).items, []);
+  await ben.at("toast-undo").click();
+  await ben.open("#board");
+  await ben.sees("the budget");
 }

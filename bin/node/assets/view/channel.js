@@ -251,7 +251,10 @@ class ChannelDialog {
   async putOut({ name }) {
     const title = t('members.remove.ask', { name: visible(this.app.people.called(name)) });
     if (!(await confirm({ title, text: t('members.remove.text'), act: t('members.remove.act') }))) return;
-    await this.act(() => this.app.team.putOut(this.label, name));
+    await this.act(async () => {
+      const n = await this.app.team.putOut(this.label, name);
+      if (n > 0) this.app.toast(t('members.invites_changed', { n }));
+    });
     await this.load();
   }
 }

@@ -5,6 +5,7 @@ import { address } from '../histories.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { choose, closeAll, confirm } from './dialogs.js';
+import { consequences } from './undo.js';
 
 /** @typedef {import('../app.js').App} App */
 
@@ -39,8 +40,15 @@ export async function addPeople(app, label, users) {
  * @param {string} label
  */
 export async function leaveChannel(app, label) {
-  const question = { title: t('leave.ask', { name: visible(app.called(label)) }), text: t(leavingDeletes(app, label) ? 'leave.last' : 'leave.text'), act: t('leave.act') };
-  const isConfirmed = await confirm(question);
-  if (isConfirmed) await app.quit(label);
+  const name = visible(app.called(label));
+  const isConfirmed = await confirm({ title: t('leave.ask', { name }), text: await leavingText(app, label), act: t('leave.act') });
+  if (isConfirmed && (await app.quit(label))?.channel_deleted) app.toast(t('undo.left', { name }), label);
   return isConfirmed;
+}
+
+/** @param {App} app @param {string} label */
+function leavingText(app, label) {
+  if (!leavingDeletes(app, label)) return t('leave.text');
+  // Guests cannot read the undo period.
+  return app.team.is_guest ? t('undo.leave') : consequences(app, t('leave.last'), t('undo.leave'));
 }

@@ -1,11 +1,10 @@
-// The set-up of a new team: its name, who can join, a default channel, the undo period, and link previews.
+// The set-up of a new team: its name, who can join, a default channel, and link previews.
 
 import { h } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
 import { openNextSteps } from './onboarding.js';
-import { UNDO_SUGGESTED_S } from './undo.js';
 
 /** The preference that records that this owner has finished the set-up. */
 export const SET_UP = 'joining';
@@ -25,8 +24,6 @@ export async function openSetup(app) {
     h('span', {}, h('b', {}, t(`rules.${policy}`)), h('small', { class: 'muted' }, t(`rules.${policy}.text`))),
   ));
   const general = h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-general' });
-  // An owner may have chosen a period already.
-  const undo = settings.undo_within === 0 ? h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-undo' }) : null;
   const previews = settings.link_previews === 'off' ? h('input', { type: 'checkbox', 'data-testid': 'setup-previews' }) : null;
   const error = h('p', { class: 'error', role: 'alert' });
   const onsubmit = async (/** @type {Event} */ event) => {
@@ -36,7 +33,6 @@ export async function openSetup(app) {
       await app.team.set({
         registration,
         ...(hasFollowLevel(app) && { name: name.value.trim() }),
-        ...(undo?.checked && { undo_within: UNDO_SUGGESTED_S }),
         ...(previews?.checked && { link_previews: 'public' }),
       });
       if (general.checked) await makeDefaultChannel(app);
@@ -54,7 +50,6 @@ export async function openSetup(app) {
     h('label', { class: 'field' }, h('span', {}, t('setup.name')), name),
     h('fieldset', { class: 'field ways' }, h('legend', {}, t('account.joining')), ...policies),
     h('label', { class: 'check setup-general' }, general, h('span', {}, t('setup.general'))),
-    undo && h('label', { class: 'check setup-general' }, undo, h('span', {}, t('setup.undo'))),
     previews && h('label', { class: 'check setup-general' }, previews, h('span', {}, t('setup.previews'))),
     h('div', { class: 'setup-foot' }, error, h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish'))),
   );

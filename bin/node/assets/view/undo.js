@@ -17,12 +17,11 @@ import { button, field, input, openForm } from './forms.js';
  * @property {number} [period]
  * @property {string} until
  * @property {string} [erased_by]
+ * @property {boolean} [last_member_left]
  * @property {boolean} may_undo
  */
 
-export const UNDO_SUGGESTED_S = 7 * 86_400;
-const UNDO_CHOICES_S = [0, 86_400, UNDO_SUGGESTED_S, 30 * 86_400];
-
+const UNDO_CHOICES_S = [0, 86_400, 7 * 86_400, 30 * 86_400];
 
 /** @param {string | number} time */
 function date(time) {
@@ -84,9 +83,9 @@ export class PendingList {
 }
 
 /** @param {App} app @param {Pending} item */
-function describe(app, { action, by, channel, period }) {
+function describe(app, { action, by, channel, period, last_member_left: isAbandoned }) {
   const time = period === 0 ? t('undo.off') : kept(period);
-  return t(`undo.action.${action}`, { by: visible(app.people.called(by)), channel: channel ? `#${visible(channel)}` : t('undo.private'), time });
+  return t(isAbandoned ? 'undo.action.leave' : `undo.action.${action}`, { by: visible(app.people.called(by)), channel: channel ? `#${visible(channel)}` : t('undo.private'), time });
 }
 
 /** @param {App} app @param {Pending} item @param {() => Promise<void>} [reload] */

@@ -60,6 +60,7 @@ export const TEAM = {
   'members.remove': '{name} entfernen',
   'members.remove.ask': '{name} aus dem Kanal entfernen?',
   'members.remove.text': 'Die Person erhält keine Nachrichten mehr aus diesem Kanal.',
+  'members.invites_changed': { one: '1 Einladungslink fügt niemanden mehr zu diesem Kanal hinzu.', other: '{n} Einladungslinks fügen niemanden mehr zu diesem Kanal hinzu.' },
   'members.remove.act': 'Entfernen',
 
   'invite.title': 'Personen einladen',
@@ -248,7 +249,6 @@ export const TEAM = {
   'problem.manager_not_linked': 'Angehalten: Die verwaltende Person muss Single Sign-on verknüpfen.',
   'problem.manager_expired': 'Angehalten: Die verwaltende Person muss sich erneut anmelden.',
   'problem.registration_closed': 'Funktioniert nicht, solange die Registrierung geschlossen ist.',
-  'problem.opens_private_channel': 'Dieser Link öffnet noch einen Kanal, der inzwischen privat ist. Widerrufe ihn.',
   'problem.no_channels': 'Keinem ihrer Kanäle kann beigetreten werden.',
   'problem.affected': 'Das betrifft {names}.',
   'problem.affected_more': 'Das betrifft {names} und weitere.',

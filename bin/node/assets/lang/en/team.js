@@ -60,6 +60,7 @@ export const TEAM = {
   'members.remove': 'Remove {name}',
   'members.remove.ask': 'Remove {name} from the channel?',
   'members.remove.text': 'They will stop receiving its messages.',
+  'members.invites_changed': { one: '1 invite link no longer adds people to this channel.', other: '{n} invite links no longer add people to this channel.' },
   'members.remove.act': 'Remove',
 
   'invite.title': 'Invite people',
@@ -248,7 +249,6 @@ export const TEAM = {
   'problem.manager_not_linked': 'Stopped: its manager must link single sign-on.',
   'problem.manager_expired': 'Stopped: its manager must sign in again.',
   'problem.registration_closed': 'Does not work while sign-ups are closed.',
-  'problem.opens_private_channel': 'This link still opens a channel that has since been made private. Revoke it.',
   'problem.no_channels': 'None of its channels can be joined.',
   'problem.affected': 'This affects {names}.',
   'problem.affected_more': 'This affects {names} and others.',
