@@ -75,6 +75,7 @@ async fn retention_expires_messages_in_an_idle_channel_after_a_failover() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("random", false, None).await.unwrap();
+    owner.change_team_settings(json!({"undo_within": 0})).await.unwrap();
     owner.change_channel("random", json!({"retention": 5})).await.unwrap();
     owner.send(&outgoing(Target::Channel("random".to_owned()), "soon gone")).await.unwrap();
     assert_eq!(texts(&owner, "#random").await, ["soon gone"]);

@@ -1,5 +1,6 @@
 //! The undo period on real nodes: through checkpoints, a failover and a backup, and erasure after it.
 
+mod defaults;
 mod guest_moderator;
 
 use std::fs;
@@ -45,7 +46,6 @@ async fn a_deleted_channel_returns_whole_after_checkpoints_a_failover_and_a_back
     let history = full_history(&owner, &general()).await;
 
     let cli = Cli::logged_in(&cluster, "owner");
-    cli.expect(0, &["admin", "settings", "--undo-within", "7d"]);
     let deleted = cli.expect(0, &["channel", "delete", "general", "--yes"]);
     let id = pending_id(&cli);
     assert!(
@@ -81,13 +81,13 @@ async fn a_deleted_channel_returns_whole_after_checkpoints_a_failover_and_a_back
 async fn a_new_leader_ends_the_period_and_the_bytes_leave_every_disk() {
     let mut cluster = Cluster::start_with(PROGRAMS, 3, SETTINGS).await;
     let owner = set_up_channel(&cluster).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["admin", "settings", "--undo-within", "3s", "--erase-within", "5s"]);
     let uploader = Uploader::new(&cluster, &cluster.ids(), &owner.token().unwrap());
     uploader.post("#general", "look", &[&uploader.send(&random_bytes(FILE, 100_000)).await]).await;
     owner.send(&to_general(TEXT)).await.unwrap();
     assert!(is_on_disk(&cluster, TEXT) && is_on_disk(&cluster, FILE));
 
-    let cli = Cli::logged_in(&cluster, "owner");
-    cli.expect(0, &["admin", "settings", "--undo-within", "3s", "--erase-within", "5s"]);
     let leader = cluster.leader(&owner).await;
     owner.delete_channel("general").await.unwrap();
     cluster.kill(leader);

@@ -23,7 +23,7 @@ async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
     cluster.spawn_all().await;
     let token = set_up_channel(&cluster).await.token();
     let (owner, cli) = (cluster.client_with(&[1], token), Cli::logged_in(&cluster, "owner"));
-    cli.expect(0, &["admin", "settings", "--retention", "30d"]);
+    cli.expect(0, &["admin", "settings", "--undo-within", "0", "--retention", "30d"]);
     send(&owner, OLD_TEXT).await;
     cli.expect(0, &["send", "#general", "scheduled", "--in", "10d"]);
     cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);

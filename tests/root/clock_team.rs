@@ -40,6 +40,7 @@ impl Team {
         cluster.spawn_all().await;
         set_up_channel(&cluster).await;
         let team = Self::of(cluster).await;
+        team.cli.expect(0, &["admin", "settings", "--undo-within", "0"]);
         team.owner.create_channel("brief", false, None).await.unwrap();
         team.owner.change_channel("brief", json!({"retention": BRIEF.as_secs()})).await.unwrap();
         team.cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);

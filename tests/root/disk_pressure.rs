@@ -108,7 +108,10 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
     assert!(refused.text().contains("disk_full"));
     owner.change_user("mallory", json!({"suspended": true})).await.unwrap();
     let leader = cluster.leader(&owner).await;
+    assert!(refused.text().contains("--discard"));
     owner.delete_channel("dump").await.unwrap();
+    let pending = owner.pending_actions(None, 1).await.unwrap().page.items;
+    owner.discard(pending[0].id, Some(PASSWORD)).await.unwrap();
     // The next leader takes over the checkpoints, and the old one starts on its full disk.
     cluster.kill(leader);
     cluster.spawn(leader);
@@ -159,7 +162,6 @@ async fn a_full_follower_does_not_block_uploads_and_an_owner_can_discard_while_t
     let (cli, file) = (Cli::logged_in(&cluster, "owner"), cluster.dir().join("upload"));
     fs::write(&file, random_bytes("", 999)).unwrap();
     let upload = || cli.run(&["send", "#general", "a file", "--file", file.to_str().unwrap()]);
-    cli.expect(0, &["admin", "settings", "--undo-within", "7d"]);
     owner.create_channel("dump", false, None).await.unwrap();
     owner.delete_channel("dump").await.unwrap();
     let pending: serde_json::Value =

@@ -42,7 +42,7 @@ async fn a_directory_that_0_5_0_has_restored_starts_and_leaves_the_linked_backup
 async fn a_restore_warns_of_retention_and_can_prevent_it() {
     let (old, owner) = cluster_with_channel(PROGRAMS, 1).await;
     let (cli, file) = (Cli::logged_in(&old, "owner"), old.dir().join("backup"));
-    cli.expect(0, &["admin", "settings", "--retention", "5s"]);
+    cli.expect(0, &["admin", "settings", "--undo-within", "0", "--retention", "5s"]);
     let mut sent = None;
     eventually("a backup has a message that has not expired yet", async || {
         sent = send(&owner, "expires").await.text;

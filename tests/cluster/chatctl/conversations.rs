@@ -1,6 +1,6 @@
 //! The `chatctl` commands with which a user organizes their conversations.
 
-use chat::limits::{LEVEL_17, LEVEL_18};
+use chat::limits::{LEVEL_17, LEVEL_19};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use serde_json::json;
 use tests::{
@@ -63,33 +63,18 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_links_to_a_converted_channel_are_named_at_level_17_and_closed_at_18() {
+async fn old_links_to_a_converted_channel_are_closed_when_the_level_rises() {
     let (mut cluster, owner, cli) = cluster_at(1, LEVEL_17).await;
-    let mut invites = Vec::new();
-    for name in ["early", "late"] {
-        owner.create_channel(name, false, None).await.unwrap();
-        invites.push(owner.make_invite(Some(9), None, &[name.to_owned()]).await.unwrap());
-    }
-    let id = invites[0].id.to_string();
-    let text = cli.expect(0, &["channel", "private", "early"]);
-    assert!(text.contains(&format!("`chatctl admin invite --revoke {id}`")), "{text}");
+    owner.create_channel("board", false, None).await.unwrap();
+    let invite = owner.make_invite(Some(9), None, &["board".to_owned()]).await.unwrap();
+    cli.expect(0, &["channel", "private", "board"]);
 
     cluster.kill(1);
-    start(&mut cluster, &[1], LEVEL_18).await;
-    status_where(&owner, "level 18", |it| it.level == Some(LEVEL_18)).await;
-    assert!(!cli.expect(0, &["channel", "private", "late"]).contains("revoke"));
-    for command in [&["admin", "invites"][..], &["doctor"]] {
-        let text = cli.run(command).1;
-        let named = Vec::from_iter(text.lines().filter(|it| it.contains("still opens")));
-        assert!(named.len() == 1 && named[0].contains(&format!("invite {id}")), "{text}");
-    }
-
-    cli.expect(0, &["admin", "invite", "--revoke", &id]);
+    start(&mut cluster, &[1], LEVEL_19).await;
+    status_where(&owner, "level 19", |it| it.level == Some(LEVEL_19)).await;
     let stranger = cluster.client(&[1]);
     stranger.register("bob", PASSWORD, None).await.unwrap();
-    let [early, late] = [0, 1].map(|at| invites[at].link.as_deref().unwrap());
-    stranger.accept_invite(early).await.unwrap_err();
-    assert!(stranger.accept_invite(late).await.unwrap().channels.is_empty());
+    assert!(stranger.accept_invite(&invite.link.unwrap()).await.unwrap().channels.is_empty());
 }
 
 fn closed_dms(cli: &Profiles<'_>) {

@@ -28,6 +28,7 @@ async fn every_frame_round_trips() {
     cluster.serve_plaintext();
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
+    owner.change_team_settings(json!({"undo_within": 0})).await.unwrap();
     let general: Target = "#general".parse().unwrap();
     owner.create_channel("general", false, None).await.unwrap();
     forget_events(&mut cluster, &owner, &general).await;

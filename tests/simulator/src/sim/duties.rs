@@ -269,6 +269,7 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
 
 pub(super) fn world(seed: u64, options: &Options) -> World {
     let mut world = World::new(seed, options, NEWEST_LEVEL);
+    world.workload.awaits_set_up = true;
     world.duties = Some(Duties::new(seed));
     world.generated = Some(Generated::new(seed));
     world.pushes = Some(Pushes::new(seed));

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use chat::{
     Accepted, AccountId, Action, Body, Command, CommandResponse, Login, MessageId, Outcome,
-    Register, Rejection, RequestId, SessionId, Target,
+    Register, Rejection, RequestId, SessionId, Setting, Target, TeamAction,
 };
 use election::{Micros, NodeId};
 
@@ -86,6 +86,8 @@ pub(crate) struct Workload {
     pub(crate) ledger: Ledger,
     /// The invite for new accounts, if registration needs one.
     pub(crate) invite: Option<chat::TokenHash>,
+    /// Whether the owner has yet to turn the undo period off. Nobody writes until then, because that would delay it.
+    pub(crate) awaits_set_up: bool,
     /// The linearizability checker for the clients' sends and reads in the lobby channel.
     pub(crate) lobby: LinearizabilityChecker<RequestId>,
     /// The highest index that any client has observed, in a write acknowledgement or a read.
@@ -186,6 +188,7 @@ impl Workload {
             nodes: nodes.to_vec(),
             ledger: Ledger::default(),
             invite: None,
+            awaits_set_up: false,
             lobby: LinearizabilityChecker::default(),
             known: 0,
             begun: 0,
@@ -238,7 +241,7 @@ impl Workload {
     }
 
     pub(crate) fn sessions(&self) -> impl Iterator<Item = (AccountId, SessionId)> {
-        self.clients.iter().filter_map(|client| client.session)
+        self.clients.iter().filter_map(|client| client.session).filter(|_| !self.awaits_set_up)
     }
 
     pub(crate) fn is_registering(&self) -> bool {
@@ -386,6 +389,8 @@ impl Workload {
                 }
                 client.in_flight.remove(&key.operation);
                 client.learn(outcome);
+                self.awaits_set_up &=
+                    outcome.map(|it| it.response) != Ok(CommandResponse::SettingChanged);
                 self.known = self.known.max(index);
                 self.acknowledged += 1;
                 Ok(())
@@ -434,7 +439,9 @@ impl Workload {
             return write(request, Body::Register(body), Dependency::Required);
         };
         if !self.clients[client].is_in_lobby {
-            let action = if client == 0 {
+            let action = if client == 0 && self.awaits_set_up {
+                Action::Team(TeamAction::Set(Setting::UndoWithin { within_us: 0 }))
+            } else if client == 0 {
                 Action::CreateChannel { name: LOBBY.into(), private: false, topic: String::new() }
             } else {
                 Action::Join { channel: LOBBY.into() }

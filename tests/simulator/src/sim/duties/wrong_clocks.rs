@@ -7,9 +7,10 @@
 //! - each of them, and each API token, has ended once one leader has run undisturbed for its period and a few polls.
 
 use chat::{
-    Action, Body, BotAction, Command, CommandResponse, Login, Outcome, RequestId, Setting, State,
-    SystemAction, Target, TeamAction,
+    Action, Body, BotAction, Command, CommandResponse, Login, Outcome, RequestId, Setting,
+    SettingChange, State, SystemAction, Target, TeamAction,
     api_tokens::NewToken,
+    batch::Part,
     limits::{DAY_US, NEWEST_LEVEL, SECOND_US},
     uptime::Uptime,
 };
@@ -69,9 +70,13 @@ impl WrongClocks {
         let action = if !state.is_session(account, session, date_us) {
             return Body::Login(Login { account, password_generation, token_hash });
         } else if !state.has_retention() {
-            Action::Team(TeamAction::Set(Setting::KeepFor { within_us }))
-        } else if state.undo_within_us() == 0 {
-            Action::Team(TeamAction::Set(Setting::UndoWithin { within_us }))
+            // The retention begins at once, and a late copy of this batch changes nothing.
+            let settings = [
+                Setting::UndoWithin { within_us: 0 },
+                Setting::KeepFor { within_us },
+                Setting::UndoWithin { within_us },
+            ];
+            Action::Batch(settings.map(|it| Part::Setting(SettingChange::Set(it))).into())
         } else if let Some(channel) = self.channel.take() {
             Action::Team(TeamAction::DeleteChannel { channel })
         } else if rng.chance(200) {
