@@ -51,7 +51,7 @@ fn sources_of(dir: &TempDir, commands: impl Iterator<Item = Body>) -> (Sources, 
         token_hash: [1; 32],
     };
     let bodies = std::iter::once(Body::Register(register)).chain(commands);
-    state.pass_level(1, chat::limits::LEVEL_6);
+    state.pass_level(1, chat::limits::NEWEST_LEVEL);
     let first = Entry::new(1, 1, EntryKind::NoOp, bytes::Bytes::new());
     let now_us = 1_767_225_600_000_000_u64;
     let entries = (2..).zip(bodies).map(|(index, body)| {

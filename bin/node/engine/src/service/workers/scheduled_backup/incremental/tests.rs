@@ -40,6 +40,8 @@ impl Team {
         let log = test_log::create(dir.path(), test_log::options());
         let store = test_log::store(dir.path(), &log);
         let mut team = Self { state: State::new(chat::Genesis::default()), log, store, _dir: dir };
+        team.state.pass_level(1, chat::limits::NEWEST_LEVEL);
+        team.log.stage(1, Op::Append(vec![Entry::new(1, 1, EntryKind::NoOp, Bytes::new())]));
         team.commit(Body::Register(chat::Register {
             name: "ann".to_owned(),
             password_hash: "$argon2id$".to_owned(),
@@ -66,7 +68,7 @@ impl Team {
     }
 
     fn act(&mut self, action: Action) -> u64 {
-        self.commit(Body::Act { account: AccountId(1), session: SessionId(1), action })
+        self.commit(Body::Act { account: AccountId(2), session: SessionId(2), action })
     }
 
     fn send(&mut self, text: String) -> u64 {
