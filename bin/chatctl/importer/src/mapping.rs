@@ -29,9 +29,10 @@ const HEADER: &str = r#"# The names that `chatctl import` gives to users and con
 #   merge = true      uses the existing account of that name instead of creating one
 #   merge = false     creates an account even if the importing owner has that name
 # Under a conversation:
-#   name = "general"  sets the channel's name
-#   skip = true       leaves the conversation out
-#   again = true      imports all of it as a new channel, even if an earlier import has brought it
+#   name = "general"    sets the channel's name
+#   skip = true         leaves the conversation out
+#   again = true        imports all of it as a new channel, even if an earlier import has brought it
+#   keep_public = true  lets everybody read a public channel of an invite-only Mattermost team
 # Under either, if the import cannot tell whether it continues an earlier account or conversation:
 #   same_as = "@sam"        continues that one
 #   not_same_as = ["@sam"]  does not continue those
@@ -67,6 +68,7 @@ pub(crate) struct ConversationEntry {
     pub(crate) name: Option<String>,
     pub(crate) skip: Option<bool>,
     pub(crate) again: Option<bool>,
+    pub(crate) keep_public: Option<bool>,
     same_as: Option<String>,
     not_same_as: Option<Vec<String>>,
     original: Option<String>,

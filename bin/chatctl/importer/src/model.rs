@@ -1,5 +1,7 @@
 //! The contents of an export, independent of its format.
 
+use std::sync::Arc;
+
 use chat::{bots::cards::Card, import::ConversationKind};
 use serde::{Deserialize, Serialize};
 
@@ -80,6 +82,17 @@ pub struct Conversation {
     pub archived: bool,
     /// The members, sorted and each once. Every author in a direct conversation is one of them.
     pub members: Vec<UserIndex>,
+    /// Set for a public channel that some of the export's people cannot read at the source.
+    pub closed_team: Option<Arc<ClosedTeam>>,
+}
+
+/// An invite-only Mattermost team that lacks some of the export's people.
+#[derive(Debug, Eq, PartialEq)]
+pub struct ClosedTeam {
+    /// The people in the team, sorted. Guests are left out, because they read only their own channels.
+    pub people: Vec<UserIndex>,
+    /// One of the active people outside the team.
+    pub outsider: UserIndex,
 }
 
 /// The names in Holdfast, by position in the [`Directory`]. Mentions and channel links are rewritten to them.

@@ -134,6 +134,16 @@ impl Plan {
                 _ => {}
             }
         }
+        let conversations = self.roster.conversations.iter_mut().zip(&directory.conversations);
+        for ((planned, source), found) in conversations.zip(&self.matches.conversations) {
+            // Otherwise one newcomer outside the team would split each of its channels into two.
+            let is_public =
+                found.as_ref().is_some_and(|it| it.name.starts_with('#') && !it.private);
+            if planned.outsider.is_some() && is_public {
+                planned.kind = source.kind;
+                planned.members.clone_from(&source.members);
+            }
+        }
         if !earlier.is_empty() {
             self.summary = self.summarize(directory)?;
         }

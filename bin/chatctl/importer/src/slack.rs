@@ -99,6 +99,7 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
             created_us: listed.created_us,
             archived: listed.archived,
             members: members.into_iter().collect(),
+            closed_team: None,
         });
     }
     let mut directory =

@@ -1,6 +1,9 @@
 //! Collects the users and conversations, including those that only a post names.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use chat::import::ConversationKind;
 
@@ -8,7 +11,7 @@ use super::{
     record::{self, Channel, DirectChannel, Line, Post},
     text,
 };
-use crate::model::{Conversation, Directory, Guest, Skipped, User};
+use crate::model::{ClosedTeam, Conversation, Directory, Guest, Skipped, User};
 
 /// Maximum number of bots that are created for the names of webhooks. Posts under further names are attributed to the
 /// webhook's creator.
@@ -18,12 +21,20 @@ pub(super) const WEBHOOK_BOTS_MAX: usize = 200;
 #[derive(Debug, Default)]
 pub(super) struct Builder {
     users: BTreeMap<String, User>,
+    teams: BTreeMap<String, Team>,
     channels: BTreeMap<(String, String), Draft>,
     /// Direct and group conversations.
     direct: BTreeMap<String, Draft>,
     /// Users with a post that is marked as a bot's.
     posted_as_bot: BTreeSet<String>,
     webhook_bots: usize,
+}
+
+/// A team. One that only memberships name may have been invite-only, so it does not count as open.
+#[derive(Debug, Default)]
+struct Team {
+    is_open: bool,
+    members: BTreeSet<String>,
 }
 
 /// A conversation whose members are still usernames.
@@ -65,9 +76,10 @@ fn usernames<'a>(names: impl IntoIterator<Item = &'a String>) -> Option<BTreeSet
 impl Builder {
     /// Adds a line, and counts it if it is left out. Posts are counted when they are converted.
     pub(super) fn add(&mut self, line: Line, skipped: &mut Skipped) {
-        let Line { kind, channel, user, direct_channel, post, lost_posts, .. } = line;
+        let Line { kind, team, channel, user, direct_channel, post, lost_posts, .. } = line;
         let added = match kind.as_str() {
-            "version" | "team" => Some(()),
+            "version" => Some(()),
+            "team" => team.map(|team| self.add_team(&team)),
             "channel" => channel.and_then(|channel| self.add_channel(channel)),
             "user" | "bot" => user.and_then(|user| self.add_user(user, kind == "bot")),
             "post" => post.map(|post| self.add_post(&post)),
@@ -81,6 +93,10 @@ impl Builder {
         skipped.add_costing("invalid_record", added.is_none().into(), lost_posts);
     }
 
+    fn add_team(&mut self, team: &record::Team) {
+        self.teams.entry(team.name.clone()).or_default().is_open = team.is_open();
+    }
+
     fn add_channel(&mut self, channel: Channel) -> Option<()> {
         (!channel.name.is_empty()).then_some(())?;
         let draft = self.channels.entry((channel.team.clone(), channel.name.clone())).or_default();
@@ -92,6 +108,7 @@ impl Builder {
         let record::User { username, email, first_name, last_name, nickname, .. } = record;
         (!username.is_empty()).then_some(())?;
         for team in record.teams {
+            self.teams.entry(team.name.clone()).or_default().members.insert(username.clone());
             for channel in team.channels {
                 let draft = self.channels.entry((team.name.clone(), channel.name)).or_default();
                 draft.members.insert(username.clone());
@@ -188,13 +205,13 @@ impl Builder {
     pub(super) fn finish(mut self, skipped: &mut Skipped) -> Directory {
         let mut users: Vec<User> = self.users.into_values().collect();
         for user in &mut users {
-            // Older exports list bots as users, with a placeholder address.
-            let has_no_address = user.email.is_empty() || user.email.ends_with("@localhost");
+            let has_no_address = user.email.is_empty() || has_bot_address(user);
             user.is_bot |= has_no_address && self.posted_as_bot.contains(&user.key);
         }
         users.sort_by_key(|user| user.is_bot);
         let indexes: BTreeMap<&str, usize> = users.iter().map(|user| &*user.key).zip(0..).collect();
 
+        let closed_teams = closed_teams(&self.teams, &users, &indexes);
         let named = self.channels.len();
         self.channels.retain(|_, draft| draft.declared.is_some() || draft.first_post_us.is_some());
         skipped.add("channel_missing", (named - self.channels.len()) as u64);
@@ -205,12 +222,39 @@ impl Builder {
             } else {
                 draft.readable(name).to_owned()
             },
-            ..draft.channel(channel_key(team, name), &indexes)
+            ..draft.channel(channel_key(team, name), closed_teams.get(team.as_str()), &indexes)
         });
         let direct = self.direct.iter().map(|(key, draft)| draft.direct(key.clone(), &indexes));
         let conversations = channels.chain(direct).collect();
         Directory { users, conversations, keys_are_names: true }
     }
+}
+
+/// Older exports list bots as users, with a placeholder address.
+fn has_bot_address(user: &User) -> bool {
+    user.email.ends_with("@localhost")
+}
+
+/// Finds the invite-only teams whose public channels would gain readers in Holdfast. Guests, bots and suspended
+/// accounts do not count as such readers.
+fn closed_teams<'a>(
+    teams: &'a BTreeMap<String, Team>,
+    users: &[User],
+    indexes: &BTreeMap<&str, usize>,
+) -> BTreeMap<&'a str, Arc<ClosedTeam>> {
+    let in_a_team: BTreeSet<_> = teams.values().flat_map(|team| &team.members).collect();
+    // The server's own bots are in no team, and only a post would mark them as bots.
+    let is_system_bot = |user: &User| has_bot_address(user) && !in_a_team.contains(&user.key);
+    let readers: Vec<_> = (users.iter().enumerate())
+        .filter(|(_, user)| !user.is_bot && !user.suspended && !is_system_bot(user))
+        .collect();
+    let closed = teams.iter().filter(|(_, team)| !team.is_open).filter_map(|(name, team)| {
+        let &(outsider, _) = readers.iter().find(|(_, user)| !team.members.contains(&user.key))?;
+        let mut people = positions(&team.members, indexes);
+        people.retain(|at| !users[*at].is_bot && users[*at].guest.is_none());
+        Some((name.as_str(), Arc::new(ClosedTeam { people, outsider })))
+    });
+    closed.collect()
 }
 
 impl Draft {
@@ -233,7 +277,12 @@ impl Draft {
     }
 
     /// A channel without a `channel` line may have been private, so only its members and authors get access.
-    fn channel(&self, key: String, indexes: &BTreeMap<&str, usize>) -> Conversation {
+    fn channel(
+        &self,
+        key: String,
+        closed_team: Option<&Arc<ClosedTeam>>,
+        indexes: &BTreeMap<&str, usize>,
+    ) -> Conversation {
         let Some(channel) = &self.declared else {
             let members = positions(self.members.union(&self.authors), indexes);
             let kind = ConversationKind::Private;
@@ -245,6 +294,7 @@ impl Draft {
             topic: topic(channel),
             title: channel.display_name.clone(),
             archived: channel.deleted_at > 0,
+            closed_team: closed_team.filter(|_| is_public).cloned(),
             ..self.direct(key, indexes)
         }
     }
@@ -261,6 +311,7 @@ impl Draft {
             created_us: self.first_post_us.unwrap_or(0),
             archived: false,
             members: positions(&self.members, indexes),
+            closed_team: None,
         }
     }
 }

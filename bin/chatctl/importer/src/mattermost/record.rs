@@ -11,6 +11,7 @@ pub(super) struct Line {
     #[serde(rename = "type", deserialize_with = "nullable")]
     pub(super) kind: String,
     pub(super) version: Option<u64>,
+    pub(super) team: Option<Team>,
     pub(super) channel: Option<Channel>,
     #[serde(alias = "bot")]
     pub(super) user: Option<User>,
@@ -20,6 +21,17 @@ pub(super) struct Line {
     /// The posts in a line of an unexpected shape.
     #[serde(skip)]
     pub(super) lost_posts: u64,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Team {
+    #[serde(deserialize_with = "name")]
+    pub(super) name: String,
+    /// `O` for an open team, and `I` for an invite-only one.
+    #[serde(rename = "type", deserialize_with = "nullable")]
+    kind: String,
+    allow_open_invite: Option<bool>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -137,6 +149,14 @@ pub(super) struct Reaction {
 pub(super) struct Attachment {
     #[serde(deserialize_with = "nullable")]
     pub(super) path: String,
+}
+
+impl Team {
+    /// Whether every user of the server can join it. The server also writes the type `O` for invite-only teams, so
+    /// the type decides alone only for conversion scripts that omit the flag.
+    pub(super) fn is_open(&self) -> bool {
+        self.kind != "I" && self.allow_open_invite.unwrap_or(self.kind == "O")
+    }
 }
 
 impl Post {

@@ -17,7 +17,8 @@ use crate::{
     source_key::{self, Part},
 };
 
-/// The accounts and conversations, by position in the [`Directory`]. They depend only on the archive and the mapping.
+/// The accounts and conversations, by position in the [`Directory`]. Until earlier imports are matched, they depend
+/// only on the archive and the mapping.
 ///
 /// Its serialization is part of the digest. The fields for matching are not, so that an unfinished import of an earlier
 /// version resumes, and so that an owner can add a decision to the mapping of an unfinished one.
@@ -85,6 +86,10 @@ pub struct PlannedConversation {
     pub(crate) created_us: u64,
     /// People come before bots, because a bot can join a private channel only after the owner who manages it.
     pub(crate) members: Vec<UserIndex>,
+    /// For a public channel of an invite-only team, a person outside that team. Such a channel becomes private, unless
+    /// it continues a public one.
+    #[serde(skip)]
+    pub outsider: Option<UserIndex>,
     #[serde(skip)]
     pub(crate) decision: Decision,
 }
@@ -302,10 +307,23 @@ fn conversation(
     accounts: &[PlannedAccount],
     mapping: &Mapping,
 ) -> PlannedConversation {
+    let entry = mapping.conversations.get(&source.key);
+    let stays_public = entry.is_some_and(|it| it.keep_public == Some(true));
+    let closed_team = source.closed_team.as_deref().filter(|_| !stays_public);
     let mut members = source.members.clone();
+    let is_active = |at: &UserIndex| !accounts[*at].is_bot && !accounts[*at].suspended;
+    // Its whole team can read it at the source, and nobody could here.
+    if let Some(team) = closed_team.filter(|_| !members.iter().any(is_active)) {
+        members.extend(&team.people);
+        members.sort_unstable();
+        members.dedup();
+    }
     members.sort_by_key(|member| accounts[*member].is_bot);
-    let is_crowded = source.kind == ConversationKind::Direct && members.len() > 2;
-    let kind = if is_crowded { ConversationKind::Group } else { source.kind };
+    let kind = match source.kind {
+        ConversationKind::Direct if members.len() > 2 => ConversationKind::Group,
+        ConversationKind::Public if closed_team.is_some() => ConversationKind::Private,
+        kind => kind,
+    };
     let name = name.unwrap_or_else(|| {
         if kind == ConversationKind::Direct {
             let usernames: Vec<_> = members.iter().map(|it| accounts[*it].name.as_str()).collect();
@@ -325,7 +343,7 @@ fn conversation(
         names::one_line(if needs_title { &source.name } else { &source.title }, TITLE_BYTES_MAX);
     PlannedConversation {
         key: source_key::plain(&format!("{} {}", source.key, source.fingerprint)),
-        again: mapping.conversations.get(&source.key).is_some_and(|it| it.again == Some(true)),
+        again: entry.is_some_and(|it| it.again == Some(true)),
         kind,
         topic: names::topic(
             &source.topic,
@@ -340,6 +358,7 @@ fn conversation(
         left_out,
         created_us: source.created_us,
         members,
+        outsider: closed_team.map(|team| team.outsider),
         decision: mapping.conversation_decision(&source.key),
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the planner. Its steps are applied to a real state machine, which rejects any that is invalid.
 
+mod closed_teams;
 mod continuation;
 mod identity;
 mod team;
@@ -65,6 +66,7 @@ fn conversation(key: &str, kind: ConversationKind, name: &str, members: &[usize]
         created_us: 0,
         archived: false,
         members,
+        closed_team: None,
     }
 }
 
@@ -376,6 +378,7 @@ fn public_exports_give_their_expected_counts() {
             plan.counts(FILE_BYTES_DEFAULT);
         let counts = [users, channels, messages, threads, reactions, skipped.get("file_missing")];
         assert_eq!((counts, files), (expected, 0), "{path}: {skipped:?}");
+        assert!(plan.roster().conversations.iter().all(|it| it.outsider.is_none()), "{path}");
     }
 }
 

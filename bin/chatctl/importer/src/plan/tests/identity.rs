@@ -49,7 +49,7 @@ fn export(lines: &[Value]) -> Sample {
     parse(&[&common, lines].concat())
 }
 
-fn parse(lines: &[Value]) -> Sample {
+pub(super) fn parse(lines: &[Value]) -> Sample {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("import.jsonl");
     fs::write(&path, lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
@@ -74,13 +74,13 @@ impl Team {
         team
     }
 
-    fn bring_until(&mut self, export: &Sample, map: &str, end: u64) {
+    pub(super) fn bring_until(&mut self, export: &Sample, map: &str, end: u64) {
         let mut export = export.clone();
         let mut plan = Plan::new(&mut export, &mapping(map).unwrap(), OPTIONS).unwrap();
         self.import_until(&mut plan, &mut export, end);
     }
 
-    fn bring(&mut self, export: &Sample, map: &str) {
+    pub(super) fn bring(&mut self, export: &Sample, map: &str) {
         self.bring_until(export, map, u64::MAX);
     }
 
