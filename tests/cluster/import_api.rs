@@ -295,7 +295,11 @@ async fn check_claim_links(cluster: &Cluster, owner: &Client, provider: &OidcPro
             "[users.U1]\nname = 'dee'\noriginal = 'dee{original}'\nemail = 'dee@example.org'"
         );
         fs::write(&map, entry).unwrap();
-        let output = cli.expect(0, &["admin", "claim-links", "--map", map.to_str().unwrap()]);
+        let list =
+            ["--quiet", "-o", "json", "admin", "claim-links", "--map", map.to_str().unwrap()];
+        let output = cli.expect(0, &list);
+        assert!(!output.contains("dee@example.org"), "only names match: {output}");
+        let output = cli.expect(0, &[&list[..], &["--trust-names"]].concat());
         assert_eq!(output.contains("dee@example.org"), is_shown, "{output}");
     }
     let output = cli.expect(1, &["admin", "claim-links", "ada", "dee"]);

@@ -45,8 +45,8 @@ pub(crate) struct ClaimLinksArgs {
     /// Mail one user's link to this address, instead of printing it
     #[arg(long, value_name = "ADDRESS", requires = "users", conflicts_with_all = ["map", "send"])]
     email: Option<String>,
-    /// Also mail to the addresses that are matched by name only, after you have checked them
-    #[arg(long, requires = "send")]
+    /// Also use the addresses that are matched by name only, after you have checked them
+    #[arg(long, requires = "map")]
     trust_names: bool,
     /// Do not ask for confirmation on a terminal
     #[arg(long)]
@@ -90,7 +90,7 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
     }
     let links = client.claim_links(&users).await?;
     if !links.is_empty() {
-        print(app, &links, addresses.as_ref())?;
+        print(app, &links, addresses.as_ref(), args.trust_names)?;
         app.output.note("earlier links of these accounts no longer work");
     } else if users.is_empty() {
         app.output.note("there are no unclaimed accounts, other than suspended ones");
@@ -148,7 +148,7 @@ async fn send(
         }
     }
     for (user, email) in by_name {
-        skip(user, &format!("{email} is matched by name only; check it, and add --trust-names"));
+        skip(user, &unconfirmed(email));
     }
     let count = recipients.len();
     let addresses = if count == 1 { "address" } else { "addresses" };
@@ -166,6 +166,10 @@ async fn send(
     email::conclude(all - count + mail(app, &recipients).await?, all)
 }
 
+fn unconfirmed(email: &str) -> String {
+    format!("{email} is matched by name only; check it, and add --trust-names")
+}
+
 fn is_claimable(person: &Person) -> bool {
     UserFields::from(&person.more).unclaimed && !person.is_suspended()
 }
@@ -179,28 +183,28 @@ async fn mail(app: &App, recipients: &[(&str, &str)]) -> Result<usize, ClientErr
     Ok(failed)
 }
 
+/// Prints the links. Scripts mail each to the address beside it, so the addresses follow the rule of [`send`].
 fn print(
     app: &App,
     links: &[ClaimLink],
     addresses: Option<&Addresses<'_>>,
+    trust_names: bool,
 ) -> Result<(), ClientError> {
     let Some(addresses) = addresses else {
         return app
             .output
             .table(links, ["user", "display name", "expires", "link"], |link| row(app, link));
     };
-    let address = |link: &ClaimLink| addresses.get(&link.user, link.display_name.as_deref());
-    let unconfirmed = links.iter().filter_map(address).filter(|it| !it.is_confirmed).count();
-    if unconfirmed > 0 {
-        app.output.note(&format!(
-            "warning: {unconfirmed} of the addresses are matched by name only; they are right only if the mapping \
-             belongs to the export that created the accounts"
-        ));
-    }
-    let links: Vec<_> = links
-        .iter()
-        .map(|link| AddressedLink { link, email: address(link).map(|it| it.email) })
-        .collect();
+    let address = |link: &ClaimLink| {
+        let address = addresses.get(&link.user, link.display_name.as_deref())?;
+        if address.is_confirmed || trust_names {
+            return Some(address.email);
+        }
+        app.output.note(&visible_line(&format!("{}: {}", link.user, unconfirmed(address.email))));
+        None
+    };
+    let links: Vec<_> =
+        links.iter().map(|link| AddressedLink { link, email: address(link) }).collect();
     app.output.table(&links, ["user", "display name", "email", "expires", "link"], |it| {
         let [user, display_name, expires, url] = row(app, it.link);
         [user, display_name, visible_line(it.email.unwrap_or("-")), expires, url]
