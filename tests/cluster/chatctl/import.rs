@@ -77,6 +77,7 @@ impl FileHost {
             }
             "expired" => Html("x".repeat(GIF.len())).into_response(),
             "short" => "GIF".into_response(),
+            "blocked" => StatusCode::BAD_REQUEST.into_response(),
             "gone" => StatusCode::NOT_FOUND.into_response(),
             _ => GIF.into_response(),
         }
@@ -93,9 +94,13 @@ impl FileHost {
     }
 
     fn spawn_import_with(&self, cli: &Profiles<'_>, args: &[&str]) -> Child {
+        self.spawn_import_as(cli, args, "xoxp-test")
+    }
+
+    fn spawn_import_as(&self, cli: &Profiles<'_>, args: &[&str], token: &str) -> Child {
         let flags = ["--yes", "-o", "json", "--download-files", "--file-origin", &self.origin];
         let mut command = cli.command("alice", &[&["import", "slack"], args, &flags[..]].concat());
-        command.env("SLACK_TOKEN", "xoxp-test").current_dir(cli.home.path()).spawn().unwrap()
+        command.env("SLACK_TOKEN", token).current_dir(cli.home.path()).spawn().unwrap()
     }
 
     async fn wait_for_held(&self, count: usize) {
@@ -143,7 +148,8 @@ async fn a_new_team_imports_its_history_and_files() {
     the_ordinary_case(&cli, &host);
     downloads(&cli, &host);
     an_expired_token(&cli, &host);
-    a_file_that_always_fails(&cli, &host);
+    files_that_always_fail(&cli, &host);
+    a_lowered_size_limit(&cli, &host);
     interrupted_and_abandoned(&cli, &host).await;
 }
 
@@ -167,7 +173,14 @@ fn the_ordinary_case(cli: &Profiles<'_>, host: &FileHost) {
     assert_eq!(cli.failure("bob", &import), (1, "not_allowed".to_owned()));
     assert_eq!(cli.failure("alice", &import[..3]), (2, "usage".to_owned()));
 
-    let output = cli.run("alice", &[&import[..], &["-o", "json"]].concat());
+    let refused = cli.run("alice", &import);
+    assert_eq!(refused.status.code(), Some(2));
+    for line in ["large in general", "--each 1MB", "--skip-failed-files"] {
+        assert!(stderr(&refused).contains(line), "{line}: {}", stderr(&refused));
+    }
+    assert_eq!(cli.json("alice", &["import", "status"]), [json!({"import": null})]);
+
+    let output = cli.run("alice", &[&import[..], &["-o", "json", "--skip-failed-files"]].concat());
     let expected = json!({"users": 2, "channels": 1, "messages": 2, "threads": 0, "reactions": 0, "files": 1,
         "skipped": {"file_missing": 1, "file_too_large": 1}});
     assert_eq!(counts(&output), expected);
@@ -199,7 +212,7 @@ fn the_ordinary_case(cli: &Profiles<'_>, host: &FileHost) {
 }
 
 fn downloads(cli: &Profiles<'_>, host: &FileHost) {
-    let names = ["plain", "limited", "moved", "flaky", "elsewhere", "expired", "short", "gone"];
+    let names = ["plain", "limited", "moved", "flaky", "gone"];
     let mut with_files = message(1, "U2", "");
     with_files["files"] = names.map(|name| host.file(name)).into_iter().collect();
     let archive = export(cli, "files", ["alice", "carol"], &[with_files]);
@@ -212,41 +225,67 @@ fn downloads(cli: &Profiles<'_>, host: &FileHost) {
     host.is_down.store(false, SeqCst);
     let resumed = host.spawn_import(cli, &archive).wait_with_output().unwrap();
     let counts = counts(&resumed);
-    assert_eq!((&counts["files"], &counts["skipped"]), (&json!(4), &json!({"file_missing": 4})));
+    assert_eq!((&counts["files"], &counts["skipped"]), (&json!(4), &json!({"file_missing": 1})));
     let history = cli.json("alice", &["read", "#files"]);
     let files = history[0]["files"].as_array().unwrap();
     assert_eq!(files.iter().map(|file| &file["name"]).collect::<Vec<_>>(), names[..4]);
-    assert_eq!(texts(&history)[0].lines().count(), 4);
+    assert_eq!(texts(&history), ["File not imported: `gone`"]);
     let everything = [stderr(&stopped), stderr(&resumed), history[0].to_string()].concat();
     assert!(!everything.contains(LINK_TOKEN) && !everything.contains("xoxp"), "{everything}");
 }
 
-/// The import stops at the 40th refusal in a row, and a second run gets past the remaining ones.
+/// Returns the error of an import that stops before it has added a message to `channel`.
+fn stopped_early(cli: &Profiles<'_>, importer: Child, channel: &str) -> String {
+    let output = importer.wait_with_output().unwrap();
+    let printed = stderr(&output);
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains("--skip-failed-files") && !printed.contains(LINK_TOKEN), "{printed}");
+    assert_eq!(cli.json("alice", &["read", &format!("#{channel}")]).len(), 0);
+    printed
+}
+
 fn an_expired_token(cli: &Profiles<'_>, host: &FileHost) {
     let with_file = |number| {
         let mut record = message(number, "U2", "");
-        record["files"] = json!([host.file("expired")]);
+        record["files"] = json!([host.file("plain")]);
         record
     };
-    let messages: Vec<_> = (0..40).map(with_file).collect();
-    let archive = export(cli, "expired", ["alice", "erin"], &messages);
-    let stopped = host.spawn_import(cli, &archive).wait_with_output().unwrap();
-    assert_eq!(stopped.status.code(), Some(3));
-    assert!(stderr(&stopped).contains("set SLACK_TOKEN"), "{}", stderr(&stopped));
-    let resumed = host.spawn_import(cli, &archive).wait_with_output().unwrap();
-    assert_eq!(counts(&resumed)["messages"], 40);
+    let archive = export(cli, "token", ["alice", "erin"], &[1, 2, 3].map(with_file));
+    let printed = stopped_early(cli, host.spawn_import_as(cli, &[&archive], "xoxp-old"), "token");
+    for part in ["403", "token has expired", "deleted in Slack", "SLACK_TOKEN"] {
+        assert!(printed.contains(part), "{part}: {printed}");
+    }
+    let counts = counts(&host.spawn_import(cli, &archive).wait_with_output().unwrap());
+    assert_eq!((&counts["files"], &counts["skipped"]), (&json!(3), &json!({})));
+    let history = cli.json("alice", &["read", "#token"]);
+    assert_eq!(history.iter().filter(|it| it["files"][0]["name"] == "plain").count(), 3);
 }
 
-fn a_file_that_always_fails(cli: &Profiles<'_>, host: &FileHost) {
+fn files_that_always_fail(cli: &Profiles<'_>, host: &FileHost) {
     host.is_down.store(true, SeqCst);
-    let mut with_files = message(1, "U2", "");
-    with_files["files"] = json!([host.file("flaky"), host.file("plain")]);
-    let archive = export(cli, "failing", ["alice", "frank"], &[with_files]);
-    let stopped = host.spawn_import(cli, &archive).wait_with_output().unwrap();
-    assert!(stderr(&stopped).contains("--skip-failed-files"), "{}", stderr(&stopped));
-    let resumed = host.spawn_import_with(cli, &[&archive, "--skip-failed-files"]);
-    let counts = counts(&resumed.wait_with_output().unwrap());
-    assert_eq!((&counts["files"], &counts["skipped"]), (&json!(1), &json!({"file_missing": 1})));
+    for name in ["flaky", "elsewhere", "expired", "short", "blocked"] {
+        let mut with_files = message(1, "U2", "");
+        with_files["files"] = json!([host.file(name), host.file("plain")]);
+        let archive = export(cli, name, ["alice", "frank"], &[with_files]);
+        stopped_early(cli, host.spawn_import(cli, &archive), name);
+        let resumed = host.spawn_import_with(cli, &[&archive, "--skip-failed-files"]);
+        let counts = counts(&resumed.wait_with_output().unwrap());
+        let expected = (&json!(1), &json!({"file_missing": 1}));
+        assert_eq!((&counts["files"], &counts["skipped"]), expected, "{name}");
+    }
+}
+
+fn a_lowered_size_limit(cli: &Profiles<'_>, host: &FileHost) {
+    let mut with_file = message(1, "U2", "");
+    with_file["files"] = json!([host.file("flaky")]);
+    let archive = export(cli, "lowered", ["alice", "gina"], &[with_file]);
+    stopped_early(cli, host.spawn_import(cli, &archive), "lowered");
+    host.is_down.store(false, SeqCst);
+    cli.stdout("alice", &["admin", "files", "--each", "10"]);
+    let printed = stopped_early(cli, host.spawn_import(cli, &archive), "lowered");
+    assert!(printed.contains("admin files --each"), "{printed}");
+    cli.stdout("alice", &["admin", "files", "--each", "1000"]);
+    assert_eq!(counts(&host.spawn_import(cli, &archive).wait_with_output().unwrap())["files"], 1);
 }
 
 async fn interrupted_and_abandoned(cli: &Profiles<'_>, host: &FileHost) {
@@ -426,6 +465,35 @@ async fn a_newcomer_does_not_get_the_account_that_had_the_same_name() {
         ["sam-2", "second@example.org"]
     ]);
     assert_eq!(addresses, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invite_only_team_stays_closed() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let cli = set_up(&cluster);
+    let mut lines = vec![json!({"type": "version", "version": 1})];
+    for (team, user) in [("sales", "alice"), ("hr", "hanna")] {
+        let teams = json!([{"name": team, "channels": [{"name": "plans"}]}]);
+        let post = json!({"team": team, "channel": "plans", "user": user, "message": team, "create_at": 1_700_000_000_000_u64});
+        lines.extend([
+            json!({"type": "team", "team": {"name": team, "type": "I", "allow_open_invite": false}}),
+            json!({"type": "channel", "channel": {"team": team, "name": "plans", "type": "O"}}),
+            json!({"type": "user", "user": {"username": user, "teams": teams}}),
+            json!({"type": "post", "post": post}),
+        ]);
+    }
+    let path = cli.home.path().join("teams.jsonl");
+    fs::write(&path, lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
+    let (path, map) = (path.to_str().unwrap(), path.with_extension("toml"));
+    let import = ["import", "mattermost", path, "--map", map.to_str().unwrap()];
+    let dry_run = cli.stdout("alice", &[&import[..], &["--dry-run"]].concat());
+    let preview = stderr(&cli.run("alice", &[&import[..], &["--yes"]].concat()));
+    for plan in [dry_run, preview] {
+        let line = "#hr-plans: alice is not in its team";
+        assert!(plan.contains("become private") && plan.contains(line), "{plan}");
+    }
+    assert_eq!(texts(&cli.json("alice", &["read", "#sales-plans"])), ["sales"]);
+    assert_eq!(cli.failure("alice", &["read", "#hr-plans"]), (1, "no_such_channel".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -59,7 +59,7 @@ under each of these entries in the mapping, which --dry-run writes, add `same_as
 pub(crate) enum ImportCommand {
     /// Import a Slack export, or an export of Holdfast
     #[command(
-        after_help = "Example:\n  chatctl import slack export.zip --dry-run\n  chatctl import slack export.zip"
+        after_help = "Example:\n  chatctl import slack export.zip --dry-run\n  chatctl import slack export.zip --download-files"
     )]
     Slack(ArchiveArgs),
     /// Import a Mattermost bulk export
@@ -89,7 +89,7 @@ pub(crate) struct ArchiveArgs {
     /// Download from this mirror instead of Slack's file host; HTTPS, or HTTP on loopback
     #[arg(long, value_name = "URL", requires = "download_files")]
     file_origin: Option<Origin>,
-    /// Leave out a file that cannot be read or downloaded, instead of stopping
+    /// Leave out a file that is too large, or cannot be read or downloaded, instead of stopping
     #[arg(long)]
     skip_failed_files: bool,
     /// Import it as another workspace, instead of continuing an earlier import
@@ -260,6 +260,12 @@ fn review(
     plan: &mut Plan,
     survey: &Survey,
 ) -> Result<Option<String>, ClientError> {
+    if let Some(files) = report::importable_oversized(plan, survey, args) {
+        return Err(ClientError::usage_hint(
+            format!("nothing was imported, because files would be lost.\n{files}"),
+            "raise the limit, or add --skip-failed-files to leave them out",
+        ));
+    }
     survey.check(plan)?;
     let preview = report::preview(plan, survey, args);
     let warning = report::retention_warning(survey.expiring_messages(plan, now_us())?);

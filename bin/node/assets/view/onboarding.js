@@ -34,7 +34,7 @@ function openImportHelp() {
   const step = (/** @type {string} */ text, /** @type {string} */ command) => h('li', {}, text, h('code', {}, command));
   const steps = [
     step(t('start.import.check'), 'chatctl import slack export.zip --dry-run'),
-    step(t('start.import.run'), 'chatctl import slack export.zip'),
+    step(t('start.import.run'), 'chatctl import slack export.zip --download-files'),
     step(t('start.import.claim'), 'chatctl admin claim-links'),
   ];
   dialog('import-help', t('start.import'), h('p', {}, t('start.import.how')), h('ol', { class: 'remarks' }, ...steps));

@@ -64,7 +64,9 @@ impl Origin {
 pub(super) enum Failure {
     /// The file is above the team's limit.
     TooLarge,
-    /// Another attempt would fail in the same way.
+    /// The server no longer has the file, or the link leads elsewhere. No later run could get it.
+    Gone(String),
+    /// Another attempt would fail in the same way, until somebody repairs the cause.
     Permanent(String),
     /// The server does not grant access. This is its response both to an expired token and for some deleted files.
     Refused(String),
@@ -123,7 +125,8 @@ impl Downloader {
         bytes_max: u64,
     ) -> Result<UploadSource, Failure> {
         let url = self.origin.locate(link);
-        let url = url.ok_or_else(|| permanent("its link is not to Slack's file host"))?;
+        let url =
+            url.ok_or_else(|| Failure::Gone("its link is not to Slack's file host".to_owned()))?;
         for attempt in 0..ATTEMPTS_MAX - 1 {
             match self.attempt(&url, file, bytes_max).await {
                 Err(Failure::Transient { retry_after, .. })
@@ -150,7 +153,12 @@ impl Downloader {
         }
         let mut response = request.send().await?;
         check_response(&response, file)?;
-        let wrong_size = || permanent("its size is not the one that the export states");
+        // This is how a login page in place of an HTML file shows.
+        let wrong_size = || {
+            Failure::Refused(
+                "the response does not have the size that the export states".to_owned(),
+            )
+        };
         let mut bytes = UploadSource::default();
         while let Some(chunk) = response.chunk().await? {
             // A full temporary directory must stop the import, not cost the file.
@@ -164,10 +172,6 @@ impl Downloader {
         let is_complete = file.bytes.is_none_or(|stated| stated == bytes.size());
         if is_complete { Ok(bytes) } else { Err(wrong_size()) }
     }
-}
-
-fn permanent(reason: &str) -> Failure {
-    Failure::Permanent(reason.to_owned())
 }
 
 fn check_response(response: &Response, file: &File) -> Result<(), Failure> {
@@ -185,6 +189,9 @@ fn check_response(response: &Response, file: &File) -> Result<(), Failure> {
     }
     if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
         return Err(Failure::Refused(reason));
+    }
+    if matches!(status, StatusCode::NOT_FOUND | StatusCode::GONE) {
+        return Err(Failure::Gone(reason));
     }
     if status != StatusCode::OK {
         return Err(Failure::Permanent(reason));

@@ -129,6 +129,25 @@ impl Report {
         }
     }
 
+    /// Lists the public channels of invite-only teams that have outsiders.
+    fn closed_teams(&mut self, roster: &Roster) {
+        let entries = |kind| {
+            let channels = roster.imported().filter(|it| it.kind == kind);
+            Vec::from_iter(channels.filter_map(|it| {
+                let outsider = &roster.accounts[it.outsider?].original;
+                Some(format!("#{}: {outsider} is not in its team", it.name))
+            }))
+        };
+        self.section(
+            "Channels that become private because their team is invite-only, unless the mapping has `keep_public = true`",
+            entries(ConversationKind::Private),
+        );
+        self.section(
+            "Channels of invite-only teams that an earlier import made public; to change that, first run `chatctl channel private NAME`",
+            entries(ConversationKind::Public),
+        );
+    }
+
     /// Describes how earlier imports are continued.
     fn continued(&mut self, plan: &Plan) {
         let (roster, matches) = (plan.roster(), plan.matches());
@@ -208,7 +227,7 @@ impl Report {
         self.whole_section("Left out", skipped.collect());
     }
 
-    /// Adds everything that depends only on the archive and the mapping.
+    /// Adds everything that depends only on the plan.
     fn contents(&mut self, plan: &Plan, counts: &Counts) {
         let summary = plan.summary();
         self.counts("To import", counts, Some(summary.direct_conversations));
@@ -217,6 +236,7 @@ impl Report {
         {
             self.lines.push("To import all of such a conversation as a new channel, set `again = true` in the mapping.".to_owned());
         }
+        self.closed_teams(plan.roster());
         let unreadable = (plan.roster().conversations.iter())
             .filter(|it| it.left_out == Some(LeftOut::NoMembers) && it.is_channel());
         self.section(
@@ -343,11 +363,26 @@ pub(super) fn preview(plan: &Plan, survey: &Survey, args: &ArchiveArgs) -> Strin
     report.text()
 }
 
+/// Lists the files above the team's limit, if a higher limit would save one that the owner has not given up.
+pub(super) fn importable_oversized(
+    plan: &Plan,
+    survey: &Survey,
+    args: &ArchiveArgs,
+) -> Option<String> {
+    let limit = survey.quota.file_bytes;
+    let is_importable = |bytes| limit < bytes && bytes <= FILE_BYTES_MAX;
+    (!args.skip_failed_files && plan.file_sizes().any(is_importable)).then(|| {
+        let mut report = Report::new(args);
+        report.oversized(plan, limit);
+        report.text()
+    })
+}
+
 pub(super) fn retention_warning(expiring_messages: u64) -> Option<String> {
     (expiring_messages > 0).then(|| {
         format!(
-            "warning: retention will delete {expiring_messages} of the imported messages at once, because they are \
-             older than it allows (see `chatctl admin settings`)"
+            "warning: retention will delete {expiring_messages} of the imported messages, because they are older than \
+             it allows (see `chatctl admin settings`, and `chatctl admin undo` for a pending change)"
         )
     })
 }

@@ -10,8 +10,8 @@ use importer::plan::{Plan, PlannedConversation};
 
 use super::archive_error;
 use crate::{
-    Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, TeamSettings, Usage, app::all_pages,
-    fields::ChannelFields, output::format_size,
+    Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, PendingAction, TeamSettings, Usage,
+    app::all_pages, fields::ChannelFields, output::format_size,
 };
 
 /// An existing public channel with at most this many messages gives its name to an imported one.
@@ -36,6 +36,8 @@ pub(super) struct Survey {
     /// The channels that the owner can see.
     channels: BTreeSet<String>,
     usage: Vec<Usage>,
+    /// The actions in their undo period. A shorter retention among them will apply to the imported messages too.
+    pending: Vec<PendingAction>,
 }
 
 /// An existing channel that an imported one replaces.
@@ -82,6 +84,10 @@ impl Survey {
             usernames: users.into_iter().map(|user| user.name).collect(),
             channels: channels.into_iter().map(|channel| channel.name).collect(),
             usage: client.usage().await?,
+            pending: all_pages(async |after| {
+                Ok(client.pending_actions(after, PAGE_ITEMS_MAX).await?.page)
+            })
+            .await?,
             settings: client.team_settings().await?,
         })
     }
@@ -164,13 +170,19 @@ impl Survey {
         Ok(())
     }
 
-    /// Counts the imported messages that retention would delete at once.
+    /// Counts the imported messages that are older than the current or a pending retention allows.
     pub(super) fn expiring_messages(
         &self,
         plan: &mut Plan,
         now_us: u64,
     ) -> Result<u64, ClientError> {
+        let pending_s = |action: &str, channel: Option<&str>| {
+            let is_it =
+                |it: &&PendingAction| it.action == action && it.channel.as_deref() == channel;
+            self.pending.iter().find(is_it)?.period
+        };
         if self.settings.retention.is_none()
+            && self.pending.is_empty()
             && self.replaced.values().all(|it| it.retention_s.is_none())
         {
             return Ok(0);
@@ -179,8 +191,15 @@ impl Survey {
             // Only an empty channel is reused, and so keeps its own setting.
             let reused = self.replaced.get(&conversation.name);
             let reused = reused.filter(|it| it.messages == 0 && self.replaces(conversation));
-            let retention_s = reused.map_or(self.settings.retention, |channel| channel.retention_s);
-            retention_s
+            let periods_s = [
+                reused.map_or(self.settings.retention, |channel| channel.retention_s),
+                reused.and_then(|_| pending_s("channel_retention", Some(&conversation.name))),
+                pending_s("retention", None),
+            ];
+            periods_s
+                .into_iter()
+                .flatten()
+                .min()
                 .map_or(0, |seconds| now_us.saturating_sub(seconds.saturating_mul(SECOND_US)))
         };
         plan.count_older(cutoff_us).map_err(archive_error)

@@ -24,7 +24,7 @@ use super::{blocking, download::Downloader, guests, survey::Survey, uploads::Upl
 use crate::{Client, ClientError, IMPORT_STEPS_MAX, ImportState, app::App, output::visible_line};
 
 /// A batch ends when it has this many files.
-pub(super) const BATCH_FILES_MAX: usize = 24;
+const BATCH_FILES_MAX: usize = 24;
 /// A batch ends when its files have this size, because they count against the owner's quota until it is applied.
 const BATCH_FILE_BYTES_MAX: u64 = 32 << 20;
 /// Attempts of a request while the cluster is unavailable. Each lasts up to `--timeout`.

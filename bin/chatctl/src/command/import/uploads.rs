@@ -1,8 +1,11 @@
 //! Uploads the attachments of imported messages, from the archive or from Slack.
+//!
+//! A file cannot be added to its message later. So a failure that somebody could repair stops the import before that
+//! message, unless `--skip-failed-files` is given.
 
 use std::{cell::Cell, io, path::PathBuf};
 
-use chat::{FileId, Rejection, import::SourcedStep, limits::FILES_PER_MESSAGE_MAX};
+use chat::{FileId, Rejection, import::SourcedStep, limits::FILE_BYTES_MAX};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use importer::{
     error::ImportError,
@@ -16,7 +19,7 @@ use tokio::sync::Mutex;
 use super::{
     blocking,
     download::{Downloader, Failure},
-    transfer::{BATCH_FILES_MAX, retry},
+    transfer::retry,
 };
 use crate::{
     ClientError, Finding, UploadSource, app::App, command::files::media_type, output::visible_line,
@@ -26,14 +29,6 @@ use crate::{
 const PARALLEL_FILES_MAX: usize = 4;
 /// A batch with a larger file is transferred one file at a time, to limit memory and temporary files.
 const PARALLEL_FILE_BYTES_MAX: u64 = 8 << 20;
-/// After this many refused downloads without a successful one the import stops, or an expired token would cost every
-/// file.
-const REFUSALS_MAX: usize = 40;
-
-const _: () = assert!(
-    BATCH_FILES_MAX + FILES_PER_MESSAGE_MAX < REFUSALS_MAX,
-    "every run applies a batch, so files that are always refused cannot block the import"
-);
 
 pub(super) struct Uploader<'a> {
     app: &'a App,
@@ -48,8 +43,6 @@ pub(super) struct Uploader<'a> {
     missing: Cell<u64>,
     /// The same, for files that turned out to be too large.
     too_large: Cell<u64>,
-    /// Downloads that were refused since the last successful one.
-    refusals: Cell<usize>,
     /// Whether a file that would stop the import is left out instead.
     pub(super) skip_failed: bool,
 }
@@ -62,7 +55,7 @@ impl<'a> Uploader<'a> {
         file_bytes_max: u64,
         progress: &'a ProgressBar,
     ) -> Self {
-        let (source, missing, too_large, refusals, skip_failed) = Default::default();
+        let (source, missing, too_large, skip_failed) = Default::default();
         Self {
             app,
             progress,
@@ -72,7 +65,6 @@ impl<'a> Uploader<'a> {
             file_bytes_max,
             missing,
             too_large,
-            refusals,
             skip_failed,
         }
     }
@@ -102,18 +94,7 @@ impl<'a> Uploader<'a> {
         let contents = match self.content(file).await {
             Ok(Some(contents)) => contents,
             Ok(None) => return Ok(None),
-            Err(reason) if self.skip_failed => {
-                self.leave_out(file, &self.missing, &reason);
-                return Ok(None);
-            }
-            Err(reason) => {
-                let message = format!(
-                    "cannot get {}: {reason}; --skip-failed-files leaves such files out",
-                    file.name
-                );
-                let (finding, message) = (Finding::Incomplete, visible_line(&message));
-                return Err(ClientError::Found { finding, message, hint: None });
-            }
+            Err(failure) => return self.leave_out_or_stop(file, failure).map(|()| None),
         };
         let client = self.app.client()?;
         let kind = match file.media_type.as_str() {
@@ -124,49 +105,29 @@ impl<'a> Uploader<'a> {
         match Box::pin(retry(upload)).await {
             // An admin has lowered the limit since the import began.
             Err(error) if error.code() == Rejection::FileTooLarge.code() => {
-                self.leave_out(file, &self.too_large, "it is above the team's size limit");
-                Ok(None)
+                self.leave_out_or_stop(file, Failure::TooLarge).map(|()| None)
             }
             uploaded => uploaded.map(Some),
         }
     }
 
-    /// Fails with a reason if a later attempt may succeed.
-    async fn content(&self, file: &File) -> Result<Option<UploadSource>, String> {
-        if file.bytes.is_some_and(|bytes| bytes > self.file_bytes_max) {
-            return Ok(None);
-        }
-        let downloaded = match (&file.content, &self.downloader) {
+    /// Returns `None` for a file that the plan already counts as left out.
+    async fn content(&self, file: &File) -> Result<Option<UploadSource>, Failure> {
+        let size = file.bytes.unwrap_or(0);
+        match (&file.content, &self.downloader) {
+            (FileContent::Download(_), None) | (FileContent::Missing, _) => Ok(None),
+            _ if size > self.file_bytes_max => {
+                let is_left_out = self.skip_failed || size > FILE_BYTES_MAX;
+                if is_left_out { Ok(None) } else { Err(Failure::TooLarge) }
+            }
             (FileContent::Archive(path), _) => {
-                return self.read(path.clone()).await.map(Some).map_err(|error| error.to_string());
+                let read = self.read(path.clone()).await;
+                read.map(Some).map_err(|error| Failure::Permanent(error.to_string()))
             }
             (FileContent::Download(link), Some(downloader)) => {
-                downloader.download(link, file, self.file_bytes_max).await
+                downloader.download(link, file, self.file_bytes_max).await.map(Some)
             }
-            (FileContent::Download(_), None) | (FileContent::Missing, _) => return Ok(None),
-        };
-        match downloaded {
-            Ok(bytes) => {
-                self.refusals.set(0);
-                return Ok(Some(bytes));
-            }
-            Err(Failure::Refused(reason)) => {
-                self.refusals.set(self.refusals.get() + 1);
-                if self.refusals.get() >= REFUSALS_MAX {
-                    return Err(format!(
-                        "{REFUSALS_MAX} downloads in a row were refused; set SLACK_TOKEN to a valid token"
-                    ));
-                }
-                let reason = format!("{reason}; the token may have expired");
-                self.leave_out(file, &self.missing, &reason);
-            }
-            Err(Failure::TooLarge) => {
-                self.leave_out(file, &self.too_large, "it is above the team's size limit");
-            }
-            Err(Failure::Permanent(reason)) => self.leave_out(file, &self.missing, &reason),
-            Err(Failure::Transient { reason, .. }) => return Err(reason),
         }
-        Ok(None)
     }
 
     async fn read(&self, entry: String) -> Result<UploadSource, ClientError> {
@@ -184,9 +145,34 @@ impl<'a> Uploader<'a> {
         Ok(bytes)
     }
 
-    fn leave_out(&self, file: &File, count: &Cell<u64>, reason: &str) {
+    fn leave_out_or_stop(&self, file: &File, failure: Failure) -> Result<(), ClientError> {
+        let is_left_out = self.skip_failed || matches!(failure, Failure::Gone(_));
+        let (count, reason, advice) = match failure {
+            Failure::TooLarge => (
+                &self.too_large,
+                "it is above the team's size limit".to_owned(),
+                " Raise that with `chatctl admin files --each SIZE`.",
+            ),
+            Failure::Refused(reason) => (
+                &self.missing,
+                reason,
+                " Either the token has expired, or the file was deleted in Slack. If it still exists, set \
+                 SLACK_TOKEN to a valid token.",
+            ),
+            Failure::Gone(reason)
+            | Failure::Permanent(reason)
+            | Failure::Transient { reason, .. } => (&self.missing, reason, ""),
+        };
+        if !is_left_out {
+            let message = visible_line(&format!(
+                "cannot get {}: {reason}.{advice} To leave such files out, add --skip-failed-files",
+                file.name
+            ));
+            return Err(ClientError::Found { finding: Finding::Incomplete, message, hint: None });
+        }
         count.set(count.get() + 1);
         let note = visible_line(&format!("warning: {} is left out: {reason}", file.name));
         self.progress.suspend(|| self.app.output.note(&note));
+        Ok(())
     }
 }
