@@ -81,7 +81,7 @@ pub const PARSERS: &[Parser] = &[
     body::<api::email_admin::MailInvites>("MailInvites"),
     body::<api::email_admin::TestEmail>("TestEmail"),
     parser(RequestPart::Body, "RequestReset", |bytes| {
-        no_action(engine::service::email::parse_address(
+        no_action(engine::service::email::parse_known_address(
             &request::parse::<api::email::RequestReset>(bytes)?.email,
         ))
     }),
