@@ -11,7 +11,7 @@ use super::{Readers, Transition};
 pub(crate) fn wakeups(it: Transition<'_>, accounts: &[AccountId]) {
     let Transition { before, after, applied, .. } = it;
     let affected = after.affected_by(it.command, applied.event.as_ref());
-    let conversation = applied.event.and_then(|event| event.conversation_audience());
+    let conversation = applied.event.and_then(|event| after.conversation_audience(&event));
     for &account in accounts {
         // The engine's subscriber list makes the same choice.
         let is_woken = match (affected, conversation) {
@@ -46,9 +46,14 @@ pub(crate) fn audience(it: Transition<'_>, readers: &Readers, accounts: &[Accoun
         let describe = || format!("account {account} and the event of {}", it.describe());
         let receives = state.sees(account, &event);
         assert!(must_receive(it, event, account).is_none_or(|it| it == receives), "{}", describe());
+        if state.has_safe_defaults() && matches!(event, Event::Member { .. }) {
+            let is_own = |it| matches!(it, Event::Member { account: of, .. } if of == account);
+            let is_told = state.bot_departures(&event).any(is_own);
+            assert_eq!(is_told, leaves_with_manager(it, account), "{}", describe());
+        }
         // A member's departure names the channel to that account for the last time.
         if receives
-            && let Some((id, also)) = event.conversation_audience()
+            && let Some((id, also)) = state.conversation_audience(&event)
             && also != Some(account)
         {
             assert!(readers.may_read(account, id), "{}", describe());
@@ -70,7 +75,7 @@ pub(crate) fn messages(it: Transition<'_>, readers: &Readers, accounts: &[Accoun
         let describe = || format!("account {account} after {}", it.describe());
         let is_affected = affected == AffectedAccounts::Everyone
             || matches!(affected, AffectedAccounts::Only(two) if two.contains(&account));
-        if !is_affected && !leaves_with_manager(it, account) {
+        if !is_affected && !is_untold(it, account) {
             assert_eq!(before.unread(account), after.unread(account), "{}", describe());
         }
         let Some(event) = applied.event else { continue };
@@ -86,7 +91,7 @@ pub(crate) fn messages(it: Transition<'_>, readers: &Readers, accounts: &[Accoun
 /// Whether the account must receive the event, or `None` if it may.
 fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<bool> {
     let Transition { before, after, .. } = it;
-    if leaves_with_manager(it, reader) {
+    if is_untold(it, reader) {
         return Some(false);
     }
     let is_own = owner(it.command.body()) == Some(reader);
@@ -139,7 +144,12 @@ fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<b
     })
 }
 
-/// Whether the account is a bot that leaves a private channel with its manager. The entry's one event is the manager's.
+/// The levels below 19 are frozen with this fault: the entry's one event is the manager's.
+fn is_untold(it: Transition<'_>, bot: AccountId) -> bool {
+    !it.after.has_safe_defaults() && leaves_with_manager(it, bot)
+}
+
+/// Whether the account is a bot that leaves a private channel with its manager.
 fn leaves_with_manager(it: Transition<'_>, bot: AccountId) -> bool {
     let Some(Event::Member { conversation, .. } | Event::ChannelDeleted { conversation, .. }) =
         it.applied.event
