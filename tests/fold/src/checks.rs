@@ -1,11 +1,14 @@
 //! The properties of every reachable state.
 
 mod batches;
+mod breach;
 pub(crate) mod delivery;
+mod destruction;
 pub(crate) mod imports;
 pub(crate) mod levels;
 pub(crate) mod live;
 mod model;
+mod privacy;
 mod queries;
 mod readers;
 mod retries;
@@ -27,7 +30,10 @@ use fastrand::Rng;
 
 pub(crate) use self::{
     batches::batch,
+    breach::Breach,
+    destruction::Destruction,
     model::Model,
+    privacy::Privacy,
     queries::{queries, sample},
     readers::Readers,
     scan::scan,

@@ -29,9 +29,18 @@ pub struct Coverage {
     rejections: BTreeSet<&'static str>,
     /// The kinds that took effect between a channel's deletion and its undo.
     pub(crate) before_undo: BTreeSet<Kind>,
+    /// The number of times that each rare situation was reached, including the breaches at level 18.
+    pub(crate) situations: BTreeMap<&'static str, u64>,
 }
 
 impl Coverage {
+    pub(crate) const RISE_WITH_CONTENT: &str = "the level rises from 18 to 19 with content";
+    pub(crate) const SAFE_RESTORE: &str = "data of level 19 is restored";
+
+    pub(crate) fn note(&mut self, situation: &'static str) {
+        *self.situations.entry(situation).or_default() += 1;
+    }
+
     pub(crate) fn count(&mut self, kinds: &[Kind], outcome: &Outcome) {
         self.commands += 1;
         self.rejections.extend(outcome.err().map(chat::Rejection::code));
@@ -59,6 +68,7 @@ impl fmt::Display for Coverage {
         }
         writeln!(f, "rejections: {:?}", self.rejections)?;
         writeln!(f, "between a deletion and its undo: {:?}", self.before_undo)?;
+        writeln!(f, "situations, and breaches that level 18 allows: {:#?}", self.situations)?;
         write!(
             f,
             "commands: {}, never accepted or never rejected: {:?}",

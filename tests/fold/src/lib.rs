@@ -27,6 +27,10 @@ pub use self::{
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{
+        checks::Breach,
+        run::stories::{self, Story},
+    };
 
     #[test]
     fn mixed_commands_do_not_break_the_state() {
@@ -46,5 +50,45 @@ mod tests {
         for kind in ["TeamAction::SetRole", "TeamAction::Suspend", "BotAction::Transfer"] {
             assert!(coverage.before_undo.contains(kind), "{kind}");
         }
+    }
+
+    /// Repeats a story until this situation occurs.
+    fn reach(story: Story, situation: &str) {
+        let mut coverage = Coverage::default();
+        let is_reached = (0..500).any(|seed| {
+            stories::run(story, seed, &mut coverage);
+            coverage.situations.contains_key(situation)
+        });
+        assert!(is_reached, "`{situation}` is not among {:?}", coverage.situations);
+    }
+
+    #[test]
+    fn level_18_lets_a_shorter_retention_destroy_messages_and_files_at_once() {
+        reach(stories::RETENTION, Breach::MESSAGES_EXPIRED);
+        reach(stories::FILE_RETENTION, Breach::FILES_EXPIRED);
+    }
+
+    #[test]
+    fn level_18_lets_the_last_member_destroy_a_channel() {
+        reach(stories::LEAVING, Breach::DESTROYED_AT_ONCE);
+    }
+
+    #[test]
+    fn level_18_lets_old_links_open_private_channels() {
+        reach(stories::REMOVAL, Breach::LINK_OF_REMOVED);
+        reach(stories::SUSPENSION, Breach::LINK_OF_REMOVED);
+        reach(stories::CONVERSION, Breach::LINK_OF_PUBLIC);
+    }
+
+    #[test]
+    fn level_18_lets_an_admin_become_a_member() {
+        reach(stories::RESET, Breach::RESET_LINK);
+        reach(stories::MAILED_INVITE, Breach::MAILED_INVITE);
+    }
+
+    #[test]
+    fn stories_raise_the_level_with_content_and_restore_the_newest() {
+        reach(stories::REMOVAL, Coverage::RISE_WITH_CONTENT);
+        reach(stories::LEAVING, Coverage::SAFE_RESTORE);
     }
 }

@@ -2,20 +2,22 @@
 
 pub(crate) mod bursts;
 mod checking;
+pub(crate) mod stories;
 
 use std::collections::BTreeMap;
 
 use chat::{
     AccountId, Action, Body, Command, ConversationId, Genesis, Register, RequestId, State,
     limits::{
-        ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_7, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, SECOND_US,
+        ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_7, LEVEL_13, LEVEL_14, LEVEL_15, LEVEL_18, LEVEL_19,
+        NEWEST_LEVEL, SECOND_US,
     },
 };
 use fastrand::Rng;
 
 use crate::{
     Coverage,
-    checks::{self, Model, Readers, live::Compaction},
+    checks::{self, Destruction, Model, Privacy, Readers, live::Compaction},
     commands::Kind,
     draw::{Draw, OWNER_TOKEN, token},
     focus::{Focus, Known, Varied},
@@ -60,6 +62,8 @@ struct Run<'a> {
     lead: usize,
     readers: Readers,
     model: Model,
+    destruction: Destruction,
+    privacy: Privacy,
     compaction: Compaction,
     /// The numbers of probes of each kind of command, by whether it was rejected.
     probes: BTreeMap<(Option<Kind>, bool), u64>,
@@ -76,6 +80,7 @@ struct Run<'a> {
 /// If the fold panics or a check fails.
 pub fn run(seed: u64, commands: u64, coverage: &mut Coverage) {
     let mut run = Run::new(seed, commands, coverage);
+    run.raise_level();
     run.register(&["ann", "bob"]);
     while run.left > 0 {
         // A check takes time in proportion to the state, so checks get rarer as it grows.
@@ -115,6 +120,8 @@ impl<'a> Run<'a> {
             lead: usize::from(seed.to_le_bytes()[0] % 4),
             readers: Readers::default(),
             model: Model::default(),
+            destruction: Destruction::default(),
+            privacy: Privacy::default(),
             compaction: Compaction::default(),
             probes: BTreeMap::new(),
             bodies: BTreeMap::new(),
@@ -130,9 +137,8 @@ impl<'a> Run<'a> {
         run
     }
 
-    /// Sets the first feature level, and registers the owner and these members.
+    /// Registers the owner and these members.
     fn register(&mut self, members: &[&str]) {
-        self.raise_level();
         self.apply(self.command(self.registration("owner".into(), Some(OWNER_TOKEN))), &[]);
         for &name in members {
             self.apply(self.command(self.registration(name.into(), None)), &[]);
@@ -161,24 +167,45 @@ impl<'a> Run<'a> {
         let (restored, level) =
             checks::restored(&self.state, self.level, self.has_old_links, &mut self.rng);
         match self.rng.u8(..24) {
-            0 | 1 => {
-                self.has_old_links |= level < LEVEL_7 && restored.uptime().is_some();
-                self.replace_state(restored);
-                self.level = level;
-            }
+            0 | 1 => self.restore(restored, level),
             2 => self.skip_entries(),
             _ => {}
         }
         self.pass(State::pass_checkpoint);
     }
 
+    /// Continues as a cluster that was restored from a backup, and is at this level again.
+    fn restore(&mut self, restored: State, level: u16) {
+        self.has_old_links |= level < LEVEL_7 && restored.uptime().is_some();
+        if restored.has_safe_defaults() {
+            self.coverage.note(Coverage::SAFE_RESTORE);
+        }
+        self.replace_state(restored);
+        self.level = level;
+    }
+
     /// Prefers the levels at which releases have left clusters.
     fn raise_level(&mut self) {
         let any = self.rng.u16(1..=NEWEST_LEVEL);
-        let levels = [1, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, any];
-        let level = self.level.max(levels[self.rng.usize(..levels.len())]);
+        let levels =
+            [1, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, LEVEL_18, NEWEST_LEVEL, NEWEST_LEVEL, any];
+        let level = levels[self.rng.usize(..levels.len())];
+        self.rise_to(level);
+    }
+
+    /// Applies an entry that raises the level to at least this one.
+    fn rise_to(&mut self, level: u16) {
+        let level = self.level.max(level);
+        if level >= LEVEL_19 && self.highest_level < LEVEL_19 {
+            self.destruction.begin_safe_defaults(&self.state);
+            self.privacy.begin_safe_defaults(self.state.applied());
+            if self.level == LEVEL_18 && self.state.has_content() {
+                self.coverage.note(Coverage::RISE_WITH_CONTENT);
+            }
+        }
         (self.level, self.highest_level) = (level, self.highest_level.max(level));
         self.pass(|state, index| state.pass_level(index, level));
+        assert_eq!(self.state.has_safe_defaults(), self.highest_level >= LEVEL_19);
     }
 
     fn pass_time(&mut self) {

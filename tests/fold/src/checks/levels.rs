@@ -4,12 +4,12 @@ use chat::{
     AccountId, ConversationId, State,
     limits::{
         LEVEL_2, LEVEL_6, LEVEL_7, LEVEL_8, LEVEL_13, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17,
-        PAGE_MAX,
+        LEVEL_18, PAGE_MAX,
     },
 };
 
 /// The tag of the last checkpoint section that a node of each level can read.
-const LAST_TAGS: [(u16, u8); 7] = [
+const LAST_TAGS: [(u16, u8); 8] = [
     (LEVEL_6, 25),
     (LEVEL_8, 32),
     (LEVEL_13, 57),
@@ -17,6 +17,7 @@ const LAST_TAGS: [(u16, u8); 7] = [
     (LEVEL_15, 84),
     (LEVEL_16, 92),
     (LEVEL_17, 101),
+    (LEVEL_18, 105),
 ];
 
 /// Checks that older nodes can read the checkpoint of a state that has never been above `level`.

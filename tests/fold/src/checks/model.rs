@@ -173,7 +173,8 @@ impl Model {
             CommandResponse::Invited { conversation, account } => {
                 self.conversation(conversation).join([account]);
             }
-            CommandResponse::Left { conversation } => {
+            CommandResponse::Left { conversation }
+            | CommandResponse::Removed { conversation, .. } => {
                 let account = match action {
                     Some(Action::Team(TeamAction::RemoveMember { user, .. })) => self.names[user],
                     _ => by,

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
-    AccountId, Action, Body, BotAction, CommandResponse, ConversationId, DeviceSignIn, FirstFactor,
-    Role, SignIn, State, SystemAction, Target, TeamAction, TokenHash,
+    AccountId, Action, Body, BotAction, CommandResponse, ConversationId, DeviceSignIn, Event,
+    FirstFactor, Role, SignIn, State, SystemAction, Target, TeamAction, TokenHash,
     email::{EmailAction, MailId, MailStep},
     import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
     limits::{LEVEL_18, PAGE_MAX},
@@ -14,6 +14,8 @@ use chat::{
     sso::SsoSignup,
     undo::Subject,
 };
+
+use super::Transition;
 
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
@@ -118,6 +120,23 @@ impl Readers {
         }
     }
 
+    /// Follows the channels that the deletion of an account leaves without members. It must precede [`Self::apply`].
+    pub(crate) fn abandon(&mut self, it: Transition<'_>, accounts: &[AccountId]) {
+        let Some(Event::AccountDeleted { account, .. }) = it.applied.event else { return };
+        if !it.after.has_safe_defaults() || it.after.undo_within_us() == 0 {
+            return;
+        }
+        for &(_, id) in self.members.iter().filter(|(member, _)| *member == account) {
+            if it.before.has_conversation(id) && !it.after.has_conversation(id) {
+                let pending =
+                    accounts.iter().find_map(|reader| it.after.pending_deletion(*reader, id));
+                let pending = pending.expect("an owner sees that the channel waits");
+                self.deleted.insert(pending.id, id);
+                self.restorable.insert(pending.id, id);
+            }
+        }
+    }
+
     fn keep_public_channels(&mut self, state: &State, guest: AccountId) {
         self.members.extend(
             self.public.iter().filter(|id| state.is_member(guest, **id)).map(|id| (guest, *id)),
@@ -206,7 +225,8 @@ impl Readers {
             }
             (
                 Action::Team(TeamAction::RemoveMember { user, .. }),
-                CommandResponse::Left { conversation },
+                CommandResponse::Left { conversation }
+                | CommandResponse::Removed { conversation, .. },
             ) => {
                 self.members.remove(&(id_of(user), conversation));
             }

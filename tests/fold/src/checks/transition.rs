@@ -27,7 +27,7 @@ impl Transition<'_> {
     }
 
     /// The command and its result, for a failure message.
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         format!("entry {}: {:.400?} {:?}", self.after.applied(), self.command, self.applied)
     }
 }

@@ -1,10 +1,10 @@
 //! The schedule of the checks. The cheap ones follow every command, and the costly ones take samples.
 
-use chat::{AccountId, Action, Applied, Body, Command, State, TeamAction};
+use chat::{AccountId, Action, Applied, Body, Command, State, TeamAction, limits::LEVEL_18};
 
 use super::Run;
 use crate::{
-    checks::{self, Transition, delivery, imports, levels, live, sample},
+    checks::{self, Breach, Transition, delivery, imports, levels, live, sample},
     commands::Kind,
 };
 
@@ -46,7 +46,23 @@ impl Run<'_> {
         if let Ok(accepted) = applied.outcome
             && !accepted.repeated
         {
+            self.readers.abandon(it, &self.known.accounts);
             self.readers.apply(after, command.body(), accepted.response);
+        }
+        if it.is_executed() {
+            let conversations = &self.known.conversations;
+            let mut breaches = vec![self.privacy.follow(it, conversations)];
+            if self.highest_level >= LEVEL_18 && self.sampler.u64(..size) == 0 {
+                breaches.push(self.destruction.check(it, conversations));
+                breaches.push(self.privacy.check(after, conversations));
+            }
+            self.destruction.follow(it);
+            for Breach { kind, detail } in breaches.into_iter().flatten() {
+                assert!(!after.has_safe_defaults(), "{kind}: {detail}, at {}", it.describe());
+                if self.level == LEVEL_18 {
+                    self.coverage.note(kind);
+                }
+            }
         }
         if it.is_executed() || applied.event.is_some() || is_probed {
             let is_small = self.known.accounts.len() <= RECIPIENTS_MAX;
