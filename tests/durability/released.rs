@@ -13,6 +13,7 @@ mod v4;
 mod v5;
 mod v6;
 mod v7;
+mod v8;
 
 use std::{fs, ops::RangeInclusive};
 
@@ -41,6 +42,8 @@ struct Row {
     users: &'static [&'static str],
     /// Whether its identities need the single sign-on provider.
     has_provider: bool,
+    /// Whether its data directory uploads off-site backups.
+    has_bucket: bool,
     has_restore_point: bool,
     /// The sources that start under a hold of the feature level. With the others, the level must rise by itself.
     held: &'static [Source],
@@ -69,6 +72,7 @@ const USUAL: Row = Row {
     config_files: &["example.toml", "node-1/full.toml"],
     users: &["ann", "bob"],
     has_provider: false,
+    has_bucket: false,
     has_restore_point: true,
     held: &[Source::Directory, Source::Backup],
     assert_data: |team| Box::pin(team.api.assert_all_data(team.row.release)),
@@ -76,7 +80,7 @@ const USUAL: Row = Row {
     after_upgrade: |_| Box::pin(async {}),
 };
 
-static RELEASES: [Row; 7] = [
+static RELEASES: [Row; 8] = [
     Row {
         release: Release(1),
         levels: 1..=1,
@@ -148,6 +152,15 @@ static RELEASES: [Row; 7] = [
         after_upgrade: |team| Box::pin(v7::reopen_dms_and_undo(team)),
         ..USUAL
     },
+    Row {
+        release: Release(8),
+        levels: 18..=18,
+        commands: v8::COMMANDS,
+        configs_min: 4,
+        has_bucket: true,
+        after_upgrade: |team| Box::pin(v8::undo_and_continue_series(team)),
+        ..USUAL
+    },
 ];
 
 /// Defines the common tests for each release, so that they run in parallel and a failure names its release.
@@ -176,6 +189,7 @@ common_tests! {
     release_0_5: 5,
     release_0_6: 6,
     release_0_7: 7,
+    release_0_8: 8,
 }
 
 fn row(number: u8) -> &'static Row {

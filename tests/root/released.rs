@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chat::limits::NEWEST_LEVEL;
 use serde_json::{Value, json};
 use tests::{
     api::text,
@@ -18,8 +19,8 @@ use tokio::time::sleep;
 
 use crate::{PROGRAMS, clock_team::RETENTION_RUNS};
 
-/// Starts the node with its clock set back to the day on which the data was written. Returns it with `state.json`.
-async fn start_on_that_day(release: Release) -> (Cluster, Value) {
+/// Unpacks the cluster with its clock set back to the day on which the data was written. Returns it with `state.json`.
+fn unpack_on_that_day(release: Release) -> (Cluster, Value) {
     let archive = release.file("team.tar.gz");
     let mut cluster = release.unpack(PROGRAMS);
     // The renewed certificate is not yet valid on that day, so restore the original. The test's real clock may
@@ -31,8 +32,47 @@ async fn start_on_that_day(release: Release) -> (Cluster, Value) {
     let state = release.json_lines("state.json").remove(0);
     let offset_s = state["time"].as_i64().unwrap() + 60 - jiff::Timestamp::now().as_second();
     cluster.set_clocks(&format!("{offset_s:+}"));
+    (cluster, state)
+}
+
+async fn start_on_that_day(release: Release) -> (Cluster, Value) {
+    let (mut cluster, state) = unpack_on_that_day(release);
     cluster.spawn_all().await;
     (cluster, state)
+}
+
+/// Checks the recorded responses under a hold of the feature level, because its rise changes some, and then releases it.
+async fn upgrade_on_that_day(release: Release) -> (Cluster, Sessions) {
+    let (mut cluster, state) = unpack_on_that_day(release);
+    fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
+    cluster.spawn_all().await;
+    let api = resume_sessions(&cluster, &state);
+    api.assert_responses(release, "expiring.jsonl").await;
+    Cli::logged_in(&cluster, "ann").expect(0, &["cluster", "release-level"]);
+    eventually("the level rises", async || {
+        api.get("ann", "/v1/cluster").await["level"] == NEWEST_LEVEL
+    })
+    .await;
+    (cluster, api)
+}
+
+/// Registers a user with an invite's token, and returns the names of their conversations.
+async fn register(api: &mut Sessions, user: &'static str, invite: &str) -> Vec<String> {
+    let body = json!({"name": user, "password": PASSWORD, "invite": invite});
+    let session = api.post("", "/v1/register", body).await;
+    api.tokens.insert(user, text(&session["token"]).to_owned());
+    let page = api.get(user, "/v1/conversations").await;
+    let joined = page["items"].as_array().unwrap().iter();
+    let joined = BTreeSet::from_iter(joined.map(|it| text(&it["conversation"]).to_owned()));
+    joined.into_iter().collect()
+}
+
+/// Asserts that the invite of each round still works, and opens only its public channel.
+async fn assert_invites_open_no_private_channel(api: &mut Sessions, release: Release) {
+    let rounds = release.json_lines("credentials.jsonl");
+    for (user, round) in ["new1", "new2", "new3"].into_iter().zip(rounds) {
+        assert_eq!(register(api, user, text(&round["invite"])).await, ["#general"]);
+    }
 }
 
 fn resume_sessions(cluster: &Cluster, state: &Value) -> Sessions {
@@ -56,13 +96,8 @@ async fn sessions_links_and_uploads_of_0_2_survive_the_upgrade() {
     api.assert_responses(release, "expiring.jsonl").await;
 
     let token = |link: &str| text(&state[link]).rsplit('=').next().unwrap().to_owned();
-    let body = json!({"name": "fritz", "password": PASSWORD, "invite": token("invite")});
-    let session = api.post("", "/v1/register", body).await;
-    api.tokens.insert("fritz", text(&session["token"]).to_owned());
-    let conversations = api.get("fritz", "/v1/conversations").await;
-    let joined = conversations["items"].as_array().unwrap().iter();
-    let joined: BTreeSet<&str> = joined.map(|item| text(&item["conversation"])).collect();
-    assert_eq!(joined, ["#general", "#project1", "#project2"].into());
+    let joined = register(&mut api, "fritz", &token("invite")).await;
+    assert_eq!(joined, ["#general", "#project1", "#project2"]);
 
     api.post("", "/v1/reset", json!({"token": token("reset"), "new_password": "a new password"}))
         .await;
@@ -115,11 +150,27 @@ async fn undo_periods_and_mail_failures_of_0_6_survive_the_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn undo_periods_guests_and_invites_of_0_7_survive_the_upgrade() {
+async fn undo_periods_and_guests_of_0_7_survive_and_its_invites_lose_the_converted_channels() {
     let release = Release(7);
     let _lock = release.lock_address().await;
-    let (cluster, state) = start_on_that_day(release).await;
-    resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
+    let (_cluster, mut api) = upgrade_on_that_day(release).await;
+    let pending = api.get("ann", "/v1/undo").await;
+    assert_eq!((count_undoable(&api).await, &pending["undo_within"]), (5, &json!(90 * 86_400)));
+    assert_invites_open_no_private_channel(&mut api, release).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_upgrade_from_0_8_revokes_the_links_that_open_too_much_and_keeps_the_others() {
+    let release = Release(8);
+    let _lock = release.lock_address().await;
+    let (cluster, mut api) = upgrade_on_that_day(release).await;
+    // A person was removed from the private channel that each invite named.
+    assert_invites_open_no_private_channel(&mut api, release).await;
+    for round in release.json_lines("credentials.jsonl") {
+        let body = |link: &str| json!({"token": round[link], "new_password": "a new password"});
+        cluster.api(1).fails("POST /v1/reset", body("admins_reset"), "reset_unknown").await;
+        api.post("", "/v1/reset", body("owners_reset")).await;
+    }
 }
 
 async fn count_messages(api: &Sessions, channel: &str) -> usize {

@@ -7,6 +7,7 @@ use std::{
     fs,
     net::UdpSocket,
     path::{Path, PathBuf},
+    process::Command,
     time::Duration,
 };
 
@@ -16,6 +17,8 @@ use sha2::{Digest as _, Sha256};
 use crate::{
     api::{Api, ApiResponse, text},
     cluster::{Cluster, Programs, WAIT_TIMEOUT},
+    operator_cli::stdout_of,
+    s3::S3,
 };
 
 /// The directory `tests/golden/vN-node`.
@@ -67,6 +70,14 @@ impl Release {
     #[must_use]
     pub fn unpack_file(self, programs: Programs, name: &str) -> Cluster {
         Cluster::unpack(programs, &self.file(name), &format!("https://{}", self.address(7411)))
+    }
+
+    /// Puts its off-site backups into a bucket, under the prefix `team`.
+    #[must_use]
+    pub fn fill_bucket(self, bucket: S3) -> S3 {
+        let archive = self.file("offsite.tar.gz");
+        stdout_of(Command::new("tar").arg("-xzf").arg(archive).current_dir(bucket.dir()));
+        bucket
     }
 }
 

@@ -2,10 +2,17 @@
 
 use std::{collections::BTreeSet, ops::RangeBounds, sync::Arc};
 
-use chat::{Action, Body, Command, SystemAction, TeamAction, batch::Part};
+use chat::{
+    Action, Body, Command, SystemAction, TeamAction,
+    batch::Part,
+    settings::{Setting, SettingChange},
+};
 use replicated_log::backup::StoppedLog;
 use tests::cluster::Cluster;
 use wal::{EntryKind, Overlay, RealIo};
+
+use super::Row;
+use crate::PROGRAMS;
 
 /// A summary of a stopped node's log.
 pub(super) struct Log {
@@ -14,7 +21,7 @@ pub(super) struct Log {
     /// The number of cluster configurations.
     pub(super) configs: usize,
     /// The index of the newest checkpoint.
-    pub(super) checkpoint: u64,
+    checkpoint: u64,
 }
 
 impl Log {
@@ -45,6 +52,26 @@ impl Log {
     }
 }
 
+/// Asserts that a release's list has every command of its level with a frozen encoding, alone or in a batch, and that each
+/// is in its log both before and after the last checkpoint.
+pub(super) fn assert_complete(row: &Row) {
+    let (level, expected) = (*row.levels.end(), expand(row.commands));
+    let lines = include_str!("../../../chat/testdata/commands_v1.txt").lines();
+    let frozen = lines.map(|line| {
+        let pairs = line.split_once(' ').unwrap().1.as_bytes().chunks(2);
+        let bytes = pairs.map(|it| u8::from_str_radix(str::from_utf8(it).unwrap(), 16).unwrap());
+        Command::decode(&Vec::from_iter(bytes)).unwrap()
+    });
+    let frozen = Vec::from_iter(frozen.filter(|command| command.level() == level));
+    assert!(frozen.len() >= 7);
+    for name in frozen.iter().flat_map(names_of) {
+        assert!(expected.contains(&name) || expected.contains(&format!("Batch::{name}")), "{name}");
+    }
+    let log = Log::read(&row.release.unpack(PROGRAMS), level);
+    assert_eq!(log.names(..log.checkpoint), expected);
+    assert_eq!(log.names(log.checkpoint..), expected);
+}
+
 /// Expands prefixes with space-separated variants to the names that [`Log::names`] returns.
 pub(super) fn expand(groups: &[(&str, &str)]) -> BTreeSet<String> {
     let names = groups.iter().flat_map(|(prefix, variants)| {
@@ -55,7 +82,7 @@ pub(super) fn expand(groups: &[(&str, &str)]) -> BTreeSet<String> {
 }
 
 /// Returns the names of the nested enum variants, such as `Team::SetRole`. A batch has one for each part.
-pub(super) fn names_of(command: &Command) -> Vec<String> {
+fn names_of(command: &Command) -> Vec<String> {
     let (debug, depth) = match command.body() {
         Body::Act { action: Action::Batch(parts), .. } => {
             return parts.iter().map(name_of_part).collect();
@@ -80,6 +107,7 @@ pub(super) fn names_of(command: &Command) -> Vec<String> {
         Body::System(SystemAction::Mail(step)) => (format!("Mail {step:?}"), 2),
         Body::System(SystemAction::Socket(_, step)) => (format!("Socket {step:?}"), 2),
         Body::System(SystemAction::Preview(_, step)) => (format!("Preview {step:?}"), 2),
+        Body::System(SystemAction::Offsite(step)) => (format!("Offsite {step:?}"), 2),
         Body::System(SystemAction::Uptime(uptime)) if uptime.confirms.is_some() => {
             ("System Uptime Confirms".to_owned(), 3)
         }
@@ -95,6 +123,10 @@ pub(super) fn names_of(command: &Command) -> Vec<String> {
 
 fn name_of_part(part: &Part) -> String {
     let debug = match part {
+        // A setting that is newer than batches is in no log by itself.
+        Part::Setting(SettingChange::Set(setting @ Setting::DeviceSnapshots(_))) => {
+            return first_words(&format!("Batch Team Set {setting:?}"), 4);
+        }
         Part::UserGroup(_, action) => format!("Batch UserGroup {action:?}"),
         Part::Setting(_) | Part::Team(_) => format!("Batch {part:?}"),
     };

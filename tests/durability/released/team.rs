@@ -10,6 +10,7 @@ use tests::{
     golden::Sessions,
     oidc_provider::OidcProvider,
     operator_cli::Cli,
+    s3::S3,
     uploader::{Uploader, random_bytes},
 };
 
@@ -17,7 +18,9 @@ use super::{Row, Source};
 use crate::PROGRAMS;
 
 /// The port of the single sign-on provider. Identities are bound to its address.
-const PROVIDER_PORT: u16 = 7420;
+pub(super) const PROVIDER_PORT: u16 = 7420;
+/// The port of the bucket, whose URL is sealed in the log.
+const BUCKET_PORT: u16 = 7430;
 /// The log's growth between checkpoints. A larger checkpoint would raise it, but no release has one.
 const CHECKPOINT_BYTES: usize = 128 << 10;
 /// File data counts only a quarter towards those bytes.
@@ -33,6 +36,7 @@ pub(super) struct Team {
     /// `chatctl` with a session of the owner.
     pub(super) cli: Cli,
     pub(super) provider: Option<OidcProvider>,
+    pub(super) bucket: Option<S3>,
 }
 
 impl Team {
@@ -46,13 +50,16 @@ impl Team {
             }
             provider = Some(started);
         }
+        let bucket = (row.has_bucket && source == Source::Directory).then(|| {
+            row.release.fill_bucket(S3::start_at(&row.release.address(BUCKET_PORT), 1_000))
+        });
         let is_held = row.held.contains(&source);
         if is_held {
             fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
         }
         cluster.spawn_all().await;
         let (api, cli) = log_in(row, &cluster).await;
-        let mut team = Self { row, source, cluster, api, cli, provider };
+        let mut team = Self { row, source, cluster, api, cli, provider, bucket };
         let level = if is_held { *row.levels.end() } else { NEWEST_LEVEL };
         team.await_level(level).await;
         (row.assert_data)(&mut team).await;
@@ -78,6 +85,7 @@ impl Team {
             self.cli.expect(0, &["cluster", "release-level"]);
         }
         self.await_level(NEWEST_LEVEL).await;
+        assert_ne!(self.undo_period().await, 0, "the rise gives every team an undo period");
         self.cluster.configure(&format!("[storage]\ncheckpoint_bytes = {CHECKPOINT_BYTES}"));
         self.restart().await;
         (self.row.assert_data)(self).await;
@@ -112,6 +120,11 @@ impl Team {
     pub(super) async fn texts(&self, channel: &str) -> Vec<Value> {
         let page = self.api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
         page["items"].as_array().unwrap().iter().map(|it| it["text"].clone()).collect()
+    }
+
+    /// The undo period in seconds.
+    pub(super) async fn undo_period(&self) -> u64 {
+        self.api.get("ann", "/v1/undo").await["undo_within"].as_u64().unwrap()
     }
 
     /// Compares the state with the hash in this line of `state.json`.
@@ -162,13 +175,13 @@ impl Team {
         self.api.get("ann", "/v1/cluster").await
     }
 
-    async fn await_level(&self, level: u16) {
+    pub(super) async fn await_level(&self, level: u16) {
         eventually("the feature level is reached", async || self.status().await["level"] == level)
             .await;
     }
 }
 
-async fn log_in(row: &Row, cluster: &Cluster) -> (Sessions, Cli) {
+pub(super) async fn log_in(row: &Row, cluster: &Cluster) -> (Sessions, Cli) {
     let mut api = Sessions::new(cluster);
     for &user in row.users {
         let client = cluster.client(&[1]);

@@ -1,14 +1,9 @@
 //! The checks of release 0.7.0.
 
-use chat::{Command, limits::LEVEL_17};
 use serde_json::{Value, json};
 use tests::{api::text, golden::Release};
 
-use super::{
-    Team,
-    commands::{Log, expand, names_of},
-};
-use crate::PROGRAMS;
+use super::{Team, commands, row};
 
 const RELEASE: Release = Release(7);
 
@@ -48,22 +43,5 @@ pub(super) async fn reopen_dms_and_undo(team: &mut Team) {
 
 #[test]
 fn every_command_is_before_the_last_checkpoint_and_in_the_log_tail() {
-    let log = Log::read(&RELEASE.unpack(PROGRAMS), LEVEL_17);
-    assert_eq!(log.names(..log.checkpoint), expand(COMMANDS));
-    assert_eq!(log.names(log.checkpoint..), expand(COMMANDS));
-}
-
-#[test]
-fn the_list_has_every_command_with_a_frozen_encoding() {
-    let lines = include_str!("../../../chat/testdata/commands_v1.txt").lines();
-    let commands = lines.map(|line| {
-        let pairs = line.split_once(' ').unwrap().1.as_bytes().chunks(2);
-        let bytes = pairs.map(|it| u8::from_str_radix(str::from_utf8(it).unwrap(), 16).unwrap());
-        Command::decode(&Vec::from_iter(bytes)).unwrap()
-    });
-    let commands = Vec::from_iter(commands.filter(|command| command.level() == LEVEL_17));
-    assert!(commands.len() >= 7);
-    for name in commands.iter().flat_map(names_of) {
-        assert!(expand(COMMANDS).contains(&name), "{name}");
-    }
+    commands::assert_complete(row(7));
 }

@@ -75,7 +75,16 @@ impl S3 {
     /// When there is no port or directory for it.
     #[must_use]
     pub fn start(page_keys: usize) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        Self::start_at("127.0.0.1:0", page_keys)
+    }
+
+    /// Like [`Self::start`], at this address. A process can use it once, because the listener outlives the server.
+    ///
+    /// # Panics
+    /// When it cannot listen, or there is no directory for it.
+    #[must_use]
+    pub fn start_at(address: &str, page_keys: usize) -> Self {
+        let listener = TcpListener::bind(address).expect("a port");
         let (dir, fault) =
             (tempfile::tempdir().expect("a directory"), Mutex::<Fault>::new(Arc::new(|_| None)));
         let shared = Arc::new(Shared { dir, page_keys, fault, received_bytes: AtomicU64::new(0) });
