@@ -160,7 +160,7 @@ export class Drafts extends Map {
 }
 
 /** @returns {{owner: string, texts: Record<string, string>} | null} */
-export function read() {
+function read() {
   try {
     const kept = JSON.parse(localStorage.getItem(KEPT) ?? 'null');
     return typeof kept?.texts === 'object' ? kept : null;

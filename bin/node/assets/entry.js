@@ -1,7 +1,6 @@
 // What happens right after signing in: links are redeemed, interrupted work resumes, and a conversation opens.
 
 import { keyOf } from './account_key.js';
-import { adoptDrafts } from './draft_handover.js';
 import { hasFollowLevel } from './levels.js';
 import { path } from './route.js';
 import { t } from './words.js';
@@ -51,7 +50,6 @@ export class Entry {
     if (interrupted?.name === name) app.store.outbox = interrupted.outbox;
     else app.files.clear();
     app.drafts.open(name);
-    adoptDrafts(app.drafts);
     app.outbox.open(name);
     const last = remembered();
     // The address still names the previous user's conversation.

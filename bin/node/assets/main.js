@@ -1,7 +1,6 @@
 // The page's start: who is asked, and where it is shown.
 
 import { App } from './app.js';
-import { receiveDrafts } from './draft_handover.js';
 import { offerFresh } from './fresh.js';
 import { watchDate } from './midnight.js';
 import { pollUnjoinedChannel } from './unjoined.js';
@@ -13,7 +12,6 @@ import { followVisualViewport } from './view/viewport.js';
 import { speakAsWanted, t } from './words.js';
 
 applyTheme();
-receiveDrafts();
 const told = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
 const app = new App({ own: location.origin, nodes: told.split(' ').filter(Boolean) });
 speakAsWanted();

@@ -4,7 +4,6 @@
 import { ApiError, pause } from './api.js';
 import { cookieUrl } from './cookie_nodes.js';
 import { h } from './dom.js';
-import { withDrafts } from './draft_handover.js';
 import { countUnsent } from './outbox.js';
 import { reason, t } from './words.js';
 
@@ -53,7 +52,7 @@ async function signInThroughOtherNodes(app, unsentNote) {
   app.nodes.current = serving[0];
   app.leave(t('offline.sign_in'));
   // Single sign-on, and a cookie from an earlier visit, work only at the other node's own address.
-  const links = serving.map((node) => `${node}/${location.hash}`).map((url) => h('a', { href: url, onclick: (/** @type {Event} */ event) => (event.preventDefault(), location.assign(withDrafts(url))) }, new URL(url).host));
+  const links = serving.map((node) => `${node}/${location.hash}`).map((url) => h('a', { href: url }, new URL(url).host));
   showNotes(app, h('p', {}, `${unsentNote} ${t('offline.others')}`), ...links);
   reloadWhenNodeReturns(app);
   return true;

@@ -20,16 +20,21 @@ export async function play(stage) {
   await ann.signIn("ann", director.password);
   await hasItsWork(ann, await stage.account("ann").login());
 
-  // A link to another node takes the draft along.
+  // A link to another node says that the draft stays, and carries nothing of it into the browser's history.
   await ann.page.reload();
+  await ann.at("other-nodes").getByText("drafts and unsent messages stay at this address").waitFor();
+  const addresses = [];
+  ann.page.on("framenavigated", (frame) => addresses.push(frame.url()));
   await ann.at("other-nodes").getByRole("link").first().click();
   await ann.page.waitForURL((url) => url.origin !== ann.url);
   await ann.signIn("ann", director.password);
-  await boxHolds(ann, "half a thought");
-  assert.equal(new URL(ann.page.url()).hash, "#/c/general");
+  await ann.isAt("#general");
+  await boxHolds(ann, "");
+  assert.deepEqual([...new Set(addresses.map((url) => new URL(url).hash))], ["#/c/general"]);
 
   // Nobody has to sign in if the node returns first.
   await ann.visit("#/c/general");
   await director.start(1);
   await ann.isIn("ann");
+  await boxHolds(ann, "half a thought");
 }

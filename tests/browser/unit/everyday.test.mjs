@@ -1,4 +1,4 @@
-// Passwords, sizes, titles, notices, previews and drafts in links.
+// Passwords, sizes, titles, notices and previews.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -7,7 +7,6 @@ import { test } from "node:test";
 import { ambiguousTitles } from "../../../bin/node/assets/channel_names.js";
 import { CACHED_CHANNELS_MAX, ChannelNotices } from "../../../bin/node/assets/channel_notices.js";
 import { checkNewPassword } from "../../../bin/node/assets/common_passwords.js";
-import { HANDOVER_CHARS_MAX, adoptDrafts, receiveDrafts, withDrafts } from "../../../bin/node/assets/draft_handover.js";
 import { MessagePreviews, PREVIEWS_MAX, PREVIEWS_PER_MESSAGE_MAX } from "../../../bin/node/assets/message_links.js";
 import { Nodes } from "../../../bin/node/assets/nodes.js";
 import { size } from "../../../bin/node/assets/text.js";
@@ -57,18 +56,4 @@ test("previews are limited, and only for this cluster's links", () => {
   assert.equal(requests, PREVIEWS_PER_MESSAGE_MAX);
   for (let id = 1; id <= 2 * PREVIEWS_MAX; id += 1) show("chat.example", [id]);
   assert.equal(requests, PREVIEWS_MAX);
-});
-
-test("a link fills only the empty message boxes of the drafts' author", () => {
-  const texts = { "#long": "x".repeat(HANDOVER_CHARS_MAX), "#ops": "new", "@bob": "new", "#ops|edit": "{}" };
-  Object.assign(globalThis, { localStorage: { getItem: () => JSON.stringify({ owner: "ann", texts }) }, history: { replaceState() {} } });
-  const session = new Map();
-  globalThis.sessionStorage = { getItem: (key) => session.get(key), setItem: (key, value) => session.set(key, value), removeItem: (key) => session.delete(key) };
-  globalThis.location = new URL(withDrafts("https://chat.example/"));
-  for (const [owner, expected] of [["ann", { "@bob": "old", "#ops": "new" }], ["eve", { "@bob": "old" }]]) {
-    const drafts = Object.assign(new Map([["@bob", "old"]]), { owner });
-    receiveDrafts();
-    adoptDrafts(drafts);
-    assert.deepEqual(Object.fromEntries(drafts), expected);
-  }
 });

@@ -34,6 +34,6 @@ export const PUSH = {
   'policy.device_snapshots.text': 'Ihre App öffnet sich dann auch ohne Netz. Ein ausgeschaltetes Gerät behält seine Kopie, bis die App wieder läuft.',
   'audit.device_snapshots.on': '{by} hat das Speichern von Nachrichten auf Geräten erlaubt',
   'audit.device_snapshots.off': '{by} hat das Speichern von Nachrichten auf Geräten verboten',
-  'offline.others': 'Du kannst auch direkt einen anderen Knoten öffnen:',
+  'offline.others': 'Du kannst auch direkt einen anderen Knoten öffnen, aber deine Entwürfe und ungesendeten Nachrichten bleiben unter dieser Adresse:',
   'offline.sign_in': 'Der Knoten unter dieser Adresse ist ausgefallen, aber der Chat läuft. Melde dich an, um auf einem anderen Knoten weiterzumachen.',
 };

@@ -34,6 +34,6 @@ export const PUSH = {
   'policy.device_snapshots.text': 'Their app then opens without a network. A device that is switched off keeps its copy until the app next runs.',
   'audit.device_snapshots.on': '{by} allowed keeping messages on devices',
   'audit.device_snapshots.off': '{by} forbade keeping messages on devices',
-  'offline.others': 'You can also open another node directly:',
+  'offline.others': 'You can also open another node directly, but your drafts and unsent messages stay at this address:',
   'offline.sign_in': 'The node at this address is down, but chat is up. Sign in to continue on another node.',
 };
