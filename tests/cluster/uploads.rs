@@ -23,7 +23,7 @@ fn json_of(output: &Output) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
+async fn chatctl_sends_exactly_what_it_reads_and_a_location_only_on_request() {
     let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
     let home = tempfile::tempdir().unwrap();
@@ -35,7 +35,6 @@ async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
         child.stdin.take().unwrap().write_all(stdin).unwrap();
         child.wait_with_output().unwrap()
     };
-    let has_warning = |output: &Output| String::from_utf8_lossy(&output.stderr).contains("GPS");
     json_of(&chatctl(&["login", "owner"], b""));
     let images = Path::new(env!("CARGO_MANIFEST_DIR")).join("browser/images");
     let [gps, plain] = ["gps.jpg", "plain.jpg"].map(|name| images.join(name).display().to_string());
@@ -44,16 +43,23 @@ async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
     for path in ["/proc/version", "/sys/devices/system/cpu/possible", "/dev/stdin", &gps, &plain] {
         let is_pipe = path == "/dev/stdin";
         let expected = if is_pipe { piped.clone() } else { fs::read(path).unwrap() };
-        let output =
-            chatctl(&["send", "#general", "--file", path], if is_pipe { &piped } else { b"" });
+        let mut arguments = vec!["send", "#general", "--file", path];
+        arguments.extend((path == gps).then_some("--keep-location"));
+        let output = chatctl(&arguments, if is_pipe { &piped } else { b"" });
         let id = json_of(&output)["files"][0]["id"].clone();
         assert!(uploader.get(id.as_str().unwrap()).await == expected, "{path}");
-        assert_eq!(has_warning(&output), path == gps, "{output:?}");
     }
-    for arguments in [&["account", "picture", &gps][..], &["emoji", "add", "home", &gps]] {
-        let output = chatctl(arguments, b"");
-        assert!(output.status.success() && has_warning(&output), "{output:?}");
+    let stored = owner.file_quota().await.unwrap().files;
+    for command in [
+        ["send", "#general", "--file"].as_slice(),
+        &["account", "picture"],
+        &["emoji", "add", "home"],
+    ] {
+        let output = chatctl(&[command, &[gps.as_str()]].concat(), b"");
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("GPS"), "{output:?}");
     }
+    assert_eq!(owner.file_quota().await.unwrap().files, stored);
     assert_eq!(chatctl(&["send", "#general", "--file", "/dev/zero"], b"").status.code(), Some(2));
 
     let (file, id) = (File::open("/proc/version").unwrap(), Uuid::now_v7());

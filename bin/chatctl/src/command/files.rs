@@ -56,11 +56,12 @@ pub(super) async fn run(app: &App, command: FileCommand) -> Result<(), ClientErr
     }
 }
 
-/// Uploads a message's attachments and returns their ids.
+/// Uploads a message's attachments and returns their ids. An image with a GPS position needs `keeps_location`.
 pub(super) async fn upload(
     app: &App,
     paths: &[PathBuf],
     message: Uuid,
+    keeps_location: bool,
 ) -> Result<Vec<u64>, ClientError> {
     // Open all files first, so that a wrong path fails before any upload.
     let opened = paths.iter().map(|path| open(path)).collect::<Result<Vec<_>, _>>()?;
@@ -68,11 +69,11 @@ pub(super) async fn upload(
     for ((path, file), number) in paths.iter().zip(&opened).zip(1..) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let contents = UploadSource::open(file).map_err(|source| read_error(path, source))?;
-        if gps::has_location(contents.head()) {
-            let path = visible_line(&path.display().to_string());
-            app.output.note(&format!(
-                "warning: {path} contains a GPS position, and is uploaded unchanged \
-                 (`exiftool '-gps*=' FILE` removes it)"
+        if !keeps_location && gps::has_location(contents.head()) {
+            return Err(ClientError::usage_hint(
+                format!("{} contains a GPS position, and was not uploaded", path.display()),
+                "remove it with `exiftool '-gps*=' FILE`; to share it in a message, use `chatctl send \
+                 --keep-location`",
             ));
         }
         let progress = progress(app, &name, contents.size());
@@ -101,7 +102,7 @@ pub(super) async fn upload_and_apply<T>(
     apply: impl AsyncFn(u64) -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
     let client = app.client()?;
-    let files = upload(app, &[path.to_path_buf()], client.synced_request_id().await).await?;
+    let files = upload(app, &[path.to_path_buf()], client.synced_request_id().await, false).await?;
     let [id] = *files else { return Err(ClientError::usage("expected exactly one image")) };
     let done = apply(id).await;
     if matches!(done, Err(ClientError::Refused { .. })) {

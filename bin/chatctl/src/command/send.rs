@@ -47,6 +47,9 @@ pub(crate) struct SendArgs {
     /// Attach a file (up to 10); the message text is then optional
     #[arg(long = "file", value_name = "PATH", conflicts_with_all = ["lines", "when"])]
     pub(crate) files: Vec<PathBuf>,
+    /// Also attach images that contain a GPS position
+    #[arg(long, requires = "files")]
+    keep_location: bool,
     /// Send each non-empty line of stdin as a message
     #[arg(long, conflicts_with_all = ["text", "reply_to", "when"])]
     pub(crate) lines: bool,
@@ -99,7 +102,7 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
             None => client.synced_request_id().await,
         };
         outgoing.request_id = Some(id);
-        files::upload(app, &args.files, id).await?
+        files::upload(app, &args.files, id, args.keep_location).await?
     };
     let sent = if args.thread_only {
         client.send_thread_only(&outgoing, &file_ids).await?

@@ -1,4 +1,4 @@
-//! Detects GPS positions in images, so that the sender can be warned.
+//! Detects GPS positions in images, so that none is shared by accident.
 
 use std::io::Cursor;
 
