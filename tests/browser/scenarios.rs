@@ -59,6 +59,12 @@ async fn two_users_chat_through_different_nodes() {
     on_three_nodes("talk").await;
 }
 
+/// A moderator deletes for everyone what she has hidden for herself, in a channel and in a thread.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hidden_message_can_be_deleted_for_everyone() {
+    on_three_nodes("hidden").await;
+}
+
 /// The first unread message is visible after opening, reloading, following a link or waking, and with slow
 /// responses.
 #[tokio::test(flavor = "multi_thread")]

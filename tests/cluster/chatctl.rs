@@ -2,6 +2,7 @@
 
 mod bots;
 mod conversations;
+mod deletion;
 mod guests;
 mod import;
 

@@ -123,6 +123,25 @@ fn numbered(prefix: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_chat_tells_a_hidden_message_from_a_deleted_one() {
+    let (cluster, _owner) = cluster_with_channel(PROGRAMS, 1).await;
+    let bob = cluster.client(&cluster.ids());
+    bob.register("bob", PASSWORD, None).await.unwrap();
+    bob.join("general").await.unwrap();
+    let id = bob.send(&to_general("hunter2")).await.unwrap().id;
+    let home = tempfile::tempdir().unwrap();
+    stdout_of(chatctl_of(home.path(), &cluster, &[1]).args(["login", "owner"]));
+    let chat = TerminalChat::start(&chatctl_of(home.path(), &cluster, &[1])).await;
+
+    chat.press(&format!("/delete {id}\r"));
+    chat.wait_for(&format!("-- message {id} was hidden for you")).await;
+    chat.wait_for(&format!("-- others can still read message {id}")).await;
+    assert_eq!(chat.count("was deleted"), 0);
+    bob.delete(id).await.unwrap();
+    chat.wait_for(&format!("-- message {id} was deleted")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_chat_sends_each_line_once_through_a_kill_of_the_leader() {
     let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let bob = cluster.client(&cluster.ids());

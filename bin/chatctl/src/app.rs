@@ -64,6 +64,7 @@ impl App {
             client.enable_fail_fast();
         }
         output.guests = client.guest_authors();
+        output.hidden = client.hidden_messages();
         client.saw(session.as_ref().map_or(0, |session| session.index));
         let (user, nodes) = session.map(|session| (session.user, session.endpoints)).unzip();
         let nodes = nodes.unwrap_or_default();

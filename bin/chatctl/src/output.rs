@@ -2,17 +2,14 @@
 //!
 //! All untrusted text is escaped, by [`visible`] or as JSON. A closed pipe is not an error.
 
-use std::{
-    io::{self, IsTerminal, Write},
-    time::Duration,
-};
+use std::io::{self, IsTerminal, Write};
 
 use comfy_table::{Table, presets};
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use jiff::{Timestamp, tz::TimeZone};
 use serde::Serialize;
 
 use crate::{
-    Attachment, ClientError, GuestAuthors, Message, Secret,
+    Attachment, ClientError, GuestAuthors, HiddenMessages, Message, Secret,
     args::{Format, Global, when},
 };
 
@@ -24,15 +21,18 @@ pub(crate) struct Output {
     quiet: bool,
     zone: TimeZone,
     pub(crate) guests: GuestAuthors,
+    pub(crate) hidden: HiddenMessages,
 }
 
-/// A message, or an item that extends one, with the guest mark that [`Message`] has no field for.
+/// A message, or an item that extends one, with the marks that [`Message`] has no fields for.
 #[derive(Serialize)]
 pub(crate) struct Marked<T> {
     #[serde(flatten)]
     pub(crate) item: T,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     guest: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    hidden: bool,
 }
 
 impl Output {
@@ -44,6 +44,7 @@ impl Output {
             quiet: global.quiet,
             zone: when::zone(),
             guests: GuestAuthors::default(),
+            hidden: HiddenMessages::default(),
         }
     }
 
@@ -133,7 +134,13 @@ impl Output {
     }
 
     pub(crate) fn marked<T>(&self, item: T, message: impl Fn(&T) -> &Message) -> Marked<T> {
-        Marked { guest: self.guests.wrote(message(&item)), item }
+        let message = message(&item);
+        Marked { guest: self.guests.wrote(message), hidden: self.hidden.contains(message), item }
+    }
+
+    /// The placeholder for the text of a deleted message.
+    pub(crate) fn tombstone(&self, message: &Message) -> &'static str {
+        if self.hidden.contains(message) { "(hidden for you)" } else { "(deleted)" }
     }
 
     /// Escapes the name of a message's author, and marks a bot or a guest.
@@ -166,9 +173,9 @@ impl Output {
             }
             // No colon follows the author, so that a message body cannot spoof this line.
             _ if message.author.is_empty() => {
-                format!("{head} {conversation} {}", self.dim("(deleted)"))
+                format!("{head} {conversation} {}", self.dim(self.tombstone(message)))
             }
-            _ => format!("{head} {conversation} {author} {}", self.dim("(deleted)")),
+            _ => format!("{head} {conversation} {author} {}", self.dim(self.tombstone(message))),
         }
     }
 
@@ -269,19 +276,23 @@ pub(crate) fn format_size(bytes: u64) -> String {
     }
 }
 
-/// Formats a duration, such as "1h 30m".
+/// Formats a period in words, such as "1 hour 30 minutes". "6m" would read like six months.
 pub(crate) fn format_seconds(seconds: u64) -> String {
-    let time = SignedDuration::try_from(Duration::from_secs(seconds));
-    format!("{:#}", time.unwrap_or(SignedDuration::MAX))
+    let units = [
+        (seconds / 86_400, "day"),
+        (seconds / 3_600 % 24, "hour"),
+        (seconds / 60 % 60, "minute"),
+        (seconds % 60, "second"),
+    ];
+    let used = units.into_iter().filter(|(count, _)| *count > 0);
+    let words =
+        used.map(|(count, unit)| format!("{count} {unit}{}", if count == 1 { "" } else { "s" }));
+    words.reduce(|all, next| format!("{all} {next}")).unwrap_or_else(|| "0 seconds".to_owned())
 }
 
-/// Formats a retention period, in days if it is a whole number of them.
+/// Formats a retention period.
 pub(crate) fn format_retention(retention_s: Option<u64>) -> String {
-    match retention_s {
-        None => "forever".to_owned(),
-        Some(seconds) if seconds % 86_400 == 0 => format!("{}d", seconds / 86_400),
-        Some(seconds) => format_seconds(seconds),
-    }
+    retention_s.map_or_else(|| "forever".to_owned(), format_seconds)
 }
 
 /// Prints an error as JSON, before an [`Output`] exists.

@@ -117,7 +117,7 @@ export class MessageCache {
     const thread = message.thread ?? known?.thread;
     const root = this.get(conversation, thread);
     // A response may count the deletion already, so this is not applied to any. `Talk` loads the root again.
-    if (root && message.deleted && known && !known.deleted) overwrite(root, answered(root, -1));
+    if (root && isGone(message) && known && !isGone(known)) overwrite(root, answered(root, -1));
     if (type === 'message' && thread && !message.deleted) this.change(conversation, thread, (it) => (isCounted(it, message) ? it : answered(it, 1, message)));
     this.change(conversation, seq, (it) => (it.id === message.id ? merged(it, message) : it));
   }
@@ -130,6 +130,11 @@ export class MessageCache {
   }
 }
 
+/** A thread still counts a reply that is only hidden. @param {Message} message */
+function isGone({ deleted, hidden }) {
+  return deleted && !hidden;
+}
+
 /**
  * Returns a message as it is after an account was deleted.
  * @param {any} message
@@ -138,8 +143,8 @@ export class MessageCache {
 export function withoutAccount(message, { user, erased }) {
   if (message?.author !== user) return without(message, user);
   if (!erased && !message.deleted) return { ...message, author: 'deleted user' };
-  const { id, conversation, seq, time, thread, thread_only, replies, last_reply } = message;
-  return { id, conversation, seq, time, deleted: true, text: null, ...(thread && { thread, thread_only }), ...(replies > 0 && { replies, last_reply }) };
+  const { id, conversation, seq, time, thread, thread_only, replies, last_reply, hidden } = message;
+  return { id, conversation, seq, time, deleted: true, text: null, ...(hidden && !erased && { hidden }), ...(thread && { thread, thread_only }), ...(replies > 0 && { replies, last_reply }) };
 }
 
 /**

@@ -26,6 +26,7 @@ const IN_FLIGHT_MAX = 32;
  * @property {string | null} text
  * @property {boolean} [edited]
  * @property {boolean} [deleted]
+ * @property {boolean} [hidden] deleted only for this user
  * @property {string | null} [reply_to] the message that it answers
  * @property {Record<string, string[]>} [reactions] each emoji with the names of those who reacted so
  * @property {string[]} [mentions] for whom it is, as far as nodes say so

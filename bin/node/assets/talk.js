@@ -68,15 +68,14 @@ export class Talk {
   }
 
   /** It is found in the list of what is pinned, or no more. */
-  async pin({ id, pinned: is_pinned }) {
-    await this.write(is_pinned ? 'DELETE' : 'PUT', `/v1/messages/${id}/pin`);
+  async pin({ id }, wanted) {
+    await this.write(wanted ? 'PUT' : 'DELETE', `/v1/messages/${id}/pin`);
   }
 
   /** For oneself alone. */
-  async save({ id }) {
-    const is_saved = this.saved.has(id);
-    await this.app.api.call(is_saved ? 'DELETE' : 'PUT', `/v1/messages/${id}/saved`);
-    this.heardSaved(id, !is_saved);
+  async save({ id }, wanted) {
+    await this.app.api.call(wanted ? 'PUT' : 'DELETE', `/v1/messages/${id}/saved`);
+    this.heardSaved(id, wanted);
   }
 
   heardSaved(id, is_saved) {

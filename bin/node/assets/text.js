@@ -123,3 +123,11 @@ export function size(bytes) {
   const digits = Math.floor((10 * bytes) / 1024 ** step) / 10;
   return digits.toLocaleString(locale(), { style: 'unit', unit: UNITS[step], unitDisplay: step === 0 ? 'long' : 'short' });
 }
+
+/**
+ * The placeholder for the text of a deleted message.
+ * @param {{hidden?: boolean}} message
+ */
+export function deletedText({ hidden }) {
+  return t(hidden ? 'message.hidden' : 'message.deleted');
+}

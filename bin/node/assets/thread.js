@@ -63,9 +63,9 @@ export class Thread {
     return this.first ?? this.app.store.find(this.label, this.seq);
   }
 
-  /** The loaded messages that can be read. */
+  /** The loaded messages to show. A hidden reply keeps its row, from which a moderator can delete it. */
   get readable() {
-    return this.messages.filter((one) => one.seq === this.seq || !one.deleted);
+    return this.messages.filter((one) => one.seq === this.seq || !one.deleted || one.hidden);
   }
 
   /** Takes a page, as `Store.history` does. @param {any} page @param {'fresh' | 'before' | 'after'} how @param {number} [from] */

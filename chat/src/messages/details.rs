@@ -63,6 +63,8 @@ pub struct Details {
     pub command: Option<(String, String)>,
     /// Whether a placeholder stands in for its text.
     pub unreadable: bool,
+    /// The reader has hidden it, and others can still read it.
+    pub hidden: bool,
 }
 
 impl State {
@@ -105,6 +107,7 @@ impl State {
             sender: String::new(),
             command: None,
             unreadable: false,
+            hidden: false,
             previews: self.previews_of(at),
             files,
             expired_files,

@@ -208,8 +208,7 @@ impl State {
     }
 
     fn for_reader(&self, reader: AccountId, id: ConversationId, post: Post) -> Option<MessageMeta> {
-        let hidden = self.accounts.get(reader).map(|reader| &reader.hidden);
-        let is_hidden = hidden.is_some_and(|hidden| hidden.contains_key(&(id, post.seq)));
+        let is_hidden = self.has_hidden(reader, id, post.seq);
         let parent = post.parent.and_then(|seq| self.conversation_known(id).posts.get(seq));
         Some(MessageMeta {
             conversation: id,
@@ -220,6 +219,18 @@ impl State {
             reply_to: parent.map(|parent| MessageId(parent.index)),
             body: post.text.filter(|_| !is_hidden),
         })
+    }
+
+    fn has_hidden(&self, reader: AccountId, id: ConversationId, seq: u64) -> bool {
+        self.accounts.get(reader).is_some_and(|reader| reader.hidden.contains_key(&(id, seq)))
+    }
+
+    /// The reader's marker outlives a deletion for everyone, so the author's view decides whether the message exists.
+    fn is_only_hidden(&self, reader: AccountId, at: &MessageMeta) -> bool {
+        self.has_hidden(reader, at.conversation, at.seq)
+            && self
+                .message_at(at.author, at.conversation, at.seq)
+                .is_some_and(|it| it.body.is_some())
     }
 
     /// Combines a message with `body`, the log entry at `at.body`. Returns `None` if that entry is not this
@@ -264,6 +275,7 @@ impl State {
                 buttons: buttons.map(|(number, it)| (button_id(number), it.clone())).collect(),
                 sender,
                 command,
+                hidden: at.body.is_none() && self.is_only_hidden(reader, at),
                 ..self.details(at)
             }),
         })

@@ -20,7 +20,13 @@ views::views! {
     }
     ConversationFields of "Conversation" { closed: bool, }
     UserFields of "UserItem" { bot: bool, suspended: bool, }
-    MessageFields<'a> of "Tombstone" { #[serde(borrow)] author: Option<&'a str>, guest: bool, deleted: bool, }
+    MessageFields<'a> of "Tombstone" {
+        #[serde(borrow)] id: Option<&'a str>,
+        #[serde(borrow)] author: Option<&'a str>,
+        guest: bool,
+        deleted: bool,
+        hidden: bool,
+    }
 }
 
 #[cfg(test)]

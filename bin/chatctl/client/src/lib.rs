@@ -68,6 +68,7 @@ mod files;
 mod findings;
 mod group_dms;
 mod guests;
+mod hidden;
 mod hooks;
 mod import;
 mod invites;
@@ -112,12 +113,12 @@ mod users;
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
-    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, guests::*, hooks::*,
-    import::*, invites::*, ldap::*, link_previews::*, load::*, messages::*, pagination::*,
-    passwords::*, pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*,
-    read_markers::*, saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*,
-    settings::*, slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*, tokens::*,
-    undo::*, usage::*, user_groups::*, users::*,
+    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, guests::*, hidden::*,
+    hooks::*, import::*, invites::*, ldap::*, link_previews::*, load::*, messages::*,
+    pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*, push::*,
+    reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*, secret::*,
+    sessions::*, settings::*, slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*,
+    tokens::*, undo::*, usage::*, user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -44,7 +44,7 @@ pub struct Message {
     /// Whether the text was changed after it was sent.
     #[serde(default)]
     pub edited: bool,
-    /// Whether it was deleted.
+    /// Whether it was deleted, or hidden for the reader. [`HiddenMessages`](crate::HiddenMessages) tells them apart.
     #[serde(default)]
     pub deleted: bool,
     /// The message it replies to.

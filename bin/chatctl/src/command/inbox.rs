@@ -57,7 +57,7 @@ pub(super) fn excerpt(app: &App, message: Option<&Message>) -> String {
     let Some(message) = message else { return String::new() };
     let author = app.output.author(message);
     let Some(text) = message.text.as_deref() else {
-        return format!("{author} (deleted)").trim_start().to_owned();
+        return format!("{author} {}", app.output.tombstone(message)).trim_start().to_owned();
     };
     format!("{author}: {}", short_text(text))
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::{ClientError, Finding, app::App, output::visible_line};
+use crate::{ClientError, Deletion, Finding, Message, app::App, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
@@ -55,30 +55,30 @@ pub(super) async fn delete(app: &App, args: DeleteArgs) -> Result<(), ClientErro
 }
 
 async fn delete_one(app: &App, id: u64, everyone: bool) -> Result<(), ClientError> {
-    let (client, me) = (app.client()?, app.username().await?);
-    let message = client.message(id).await.map_err(|error| with_message_id(id, error))?;
-    let (text, deleted_for) = if message.deleted {
-        ("was already deleted", "nobody")
-    } else {
-        let is_for_everyone = everyone || message.author == me;
-        let deleted = if message.author != me && everyone {
-            client.delete_for_everyone(id).await
-        } else {
-            client.delete(id).await
-        };
-        deleted.map_err(|error| with_message_id(id, error))?;
-        if is_for_everyone {
-            ("deleted for everyone", "everyone")
-        } else {
-            ("hidden for you", "you")
-        }
-    };
+    let deletion = app.client()?.delete_message(id, everyone).await;
+    let Deletion { message, hidden, .. } = deletion.map_err(|error| with_message_id(id, error))?;
+    let (text, deleted_for) =
+        if hidden { ("hidden for you", "you") } else { ("deleted for everyone", "everyone") };
     let conversation = visible_line(&message.conversation);
     let object = json!({
         "id": id.to_string(), "conversation": message.conversation, "seq": message.seq,
         "deleted": true, "text": null, "deleted_for": deleted_for,
     });
-    app.output.done(&object, &format!("{id} {conversation} {text}"))
+    app.output.done(&object, &format!("{id} {conversation} {text}"))?;
+    if hidden && !app.output.is_json() {
+        app.output.note(&format!("note: {}", still_readable(&message)));
+    }
+    Ok(())
+}
+
+/// Says that a hidden message is not gone, and who can delete it.
+pub(super) fn still_readable(Message { id, conversation, .. }: &Message) -> String {
+    if conversation.starts_with('@') {
+        return format!("its author can still read message {id}");
+    }
+    format!(
+        "others can still read message {id}; a moderator deletes it with: chatctl delete {id} --everyone"
+    )
 }
 
 /// Prefixes a rejection with the message id.

@@ -4,15 +4,20 @@ use serde_json::{Value, json};
 
 use crate::fixture::{Fixture, code, healthy, message, stderr, stdout};
 
-/// Message 7 is alice's own, 8 is bob's, 9 is deleted.
+/// Message 7 is alice's own, 8 is bob's, and 9 was deleted before. For 5 and 6, the node does not report what it did.
 fn deletable(line: &str, body: &str) -> (u16, Value) {
-    let deleted = |id: &str| json!({"id": id, "conversation": "#general", "seq": 4, "deleted": true, "text": null});
+    let deleted = |author: &str, hidden: Option<bool>| {
+        let id = line.rsplit('/').next().unwrap();
+        let mut tombstone = json!({"id": id, "conversation": "#general", "seq": 4, "author": author, "deleted": true});
+        hidden.into_iter().for_each(|hidden| tombstone["hidden"] = hidden.into());
+        (200, tombstone)
+    };
     match line {
-        "GET /v1/messages/7" => (200, message(7, "#general", 4, "alice", "mine")),
-        "GET /v1/messages/8" => (200, message(8, "#general", 4, "bob", "his")),
-        "GET /v1/messages/9" | "DELETE /v1/messages/7" | "DELETE /v1/messages/8" => {
-            (200, deleted(line.rsplit('/').next().unwrap()))
-        }
+        "DELETE /v1/messages/5" => deleted("alice", None),
+        "DELETE /v1/messages/6" => deleted("bob", None),
+        "DELETE /v1/messages/7" => deleted("alice", Some(false)),
+        "DELETE /v1/messages/8" => deleted("bob", Some(true)),
+        "DELETE /v1/messages/9" => deleted("bob", Some(false)),
         "PATCH /v1/messages/7" => {
             assert_eq!(body, r#"{"text":"better"}"#);
             let mut changed = message(7, "#general", 4, "alice", "better");
@@ -57,8 +62,11 @@ fn delete_reports_each_message_separately() {
     let output = fixture.run(&["delete", "7", "8", "9"]);
     let wanted = "7 #general deleted for everyone\n\
                  8 #general hidden for you\n\
-                 9 #general was already deleted\n";
-    assert_eq!((stdout(&output).as_str(), stderr(&output).as_str()), (wanted, ""));
+                 9 #general deleted for everyone\n";
+    let note = "note: others can still read message 8; a moderator deletes it with: chatctl delete 8 --everyone\n";
+    assert_eq!((stdout(&output).as_str(), stderr(&output).as_str()), (wanted, note));
+    let unreported = stdout(&fixture.run(&["delete", "5", "6"]));
+    assert_eq!(unreported, "5 #general deleted for everyone\n6 #general hidden for you\n");
     let some = fixture.run(&["delete", "10", "8", "-o", "json"]);
     assert_eq!(code(&some), 1);
     let object: Value = serde_json::from_str(&stdout(&some)).unwrap();

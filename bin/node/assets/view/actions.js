@@ -95,14 +95,16 @@ export class Actions {
   /** What is done seldom. */
   items(message, is_mine) {
     const item = (sign, name, text, act) => ({ sign, text, testid: name, act: () => act(message, is_mine) });
+    // An item does what its text says, even if the state changes while the menu is open.
+    const toggle = (sign, name, is_on, [on, off]) => item(sign, name, t(is_on ? off : on), () => this.on[name](message, !is_on));
     const { can, saved, is_thread, may_follow, may_start, may_remind, may_mark_replies, follows } = this.rights();
     const talk = [
       can('threads') && !is_thread && item('thread', 'thread', t('message.thread'), this.on.thread),
       may_start && may_follow && !is_thread && item('reply', 'quote-reply', t('message.quote'), this.on.quote),
-      may_follow && item('bell', 'follow', t(follows(message) ? 'thread.unfollow' : 'thread.follow'), this.on.follow),
+      may_follow && toggle('bell', 'follow', follows(message), ['thread.follow', 'thread.unfollow']),
       can('unread') && !is_mine && (may_mark_replies || !message.thread_only) && item('unread', 'unread-again', t('message.unread'), this.on.unread),
-      can('pins') && item('pin', 'pin', t(message.pinned ? 'message.unpin' : 'message.pin'), this.on.pin),
-      can('saved') && item('save', 'save', t(saved.has(message.id) ? 'message.unsave' : 'message.save'), this.on.save),
+      can('pins') && toggle('pin', 'pin', message.pinned, ['message.pin', 'message.unpin']),
+      can('saved') && toggle('save', 'save', saved.has(message.id), ['message.save', 'message.unsave']),
       may_remind && item('clock', 'remind', t('scheduled.remind'), this.on.remind),
     ];
     const removal = is_mine || this.rights().may_remove ? t('message.delete') : t('message.hide');

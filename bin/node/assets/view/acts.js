@@ -34,17 +34,18 @@ export function acts(app, composer, lead) {
     edit: (message) => composer.startEditing(message),
     reply: (message) => (hasFollowLevel(app) && composer.thread === undefined ? thread(message) : quote(message)),
     quote,
-    follow: (message) => tried(app.followed.follow(message.id, !app.followed.get(message.conversation, message.thread ?? message.seq))),
+    follow: (message, wanted) => tried(app.followed.follow(message.id, wanted)),
     profile: ({ author }) => openProfile(app, document.activeElement, author),
     remove: (message, is_mine) => tried(remove(app, message, is_mine)),
+    removeHidden: (message) => tried(removeHidden(app, message)),
     link: ({ id }) => take(messageLink(app, id), 'message.linked'),
     copy: ({ text }) => take(text, 'message.copied'),
     react: (message, emoji) => app.talk.react(message, emoji),
     thread,
     unread: (message) => message.thread_only || tried(markUnread(app, message)),
     unreadReply: (/** @type {any} */ message) => tried(markReplyUnread(app, message)),
-    pin: (message) => tried(app.talk.pin(message)),
-    save: (message) => tried(app.talk.save(message)),
+    pin: (message, wanted) => tried(app.talk.pin(message, wanted)),
+    save: (message, wanted) => tried(app.talk.save(message, wanted)),
     files: (files) => shown(files, app),
   };
 }
@@ -61,10 +62,19 @@ export function cardActs(app, composer, openBox) {
   return { ...usual, quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite) };
 }
 
+/** @param {string} key */
+function ask(key) {
+  return { title: t(key), text: t(`${key}.text`), act: t(`${key}.act`) };
+}
+
+/** @param {import('../app.js').App} app @param {{id: string}} message */
+async function removeHidden(app, { id }) {
+  if (await confirm(ask('delete.all'))) await app.team.removeForAll(id);
+}
+
 /** @param {import('../app.js').App} app */
 async function remove(app, message, is_mine) {
   const { team, channels } = app;
-  const ask = (key) => ({ title: t(key), text: t(`${key}.text`), act: t(`${key}.act`) });
   // A channel's runner may delete for everyone what should not stand there: a password, say.
   const for_all = !is_mine && team.mayRun(channels.get(message.conversation));
   const answer = for_all ? await choose(ask('delete.other'), t('delete.me.act')) : (await confirm(ask(is_mine ? 'delete.all' : 'delete.me'))) && 'other';

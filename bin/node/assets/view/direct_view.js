@@ -5,7 +5,7 @@ import { isDirect } from '../conversation.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
 import { inLine } from '../rich.js';
 import { path } from '../route.js';
-import { visible } from '../text.js';
+import { deletedText, visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { openFinder } from './finder.js';
@@ -50,7 +50,7 @@ export class DirectView {
   describe({ label, people, unread, last }) {
     const called = (/** @type {string} */ name) => this.app.people.called(name);
     const author = last?.author === this.app.store.me?.name ? t('you') : people.length > 0 && last?.author && called(last.author);
-    const text = last?.deleted ? t('message.deleted') : last ? [author, inLine(last, called)].filter(Boolean).join(': ') : '';
+    const text = last?.deleted ? deletedText(last) : last ? [author, inLine(last, called)].filter(Boolean).join(': ') : '';
     return { label, name: this.app.called(label), isGroup: people.length > 0, unread, text, time: last?.time ? shortTime(last.time) : '' };
   }
 

@@ -2,7 +2,7 @@
 
 import { h, icon, say, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
-import { visible } from '../text.js';
+import { deletedText, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { authorTag } from './bot_tag.js';
@@ -154,7 +154,7 @@ export class Feed {
  * @returns {HTMLElement}
  */
 export function feedMessage(app, message) {
-  if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
+  if (message.deleted) return h('p', { class: 'muted' }, deletedText(message));
   const called = message.sender_name ?? app.people.called(message.author);
   const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), authorTag(message), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
   return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, gist(app, message)));

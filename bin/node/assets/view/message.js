@@ -3,7 +3,7 @@
 
 import { h, icon, say, set } from '../dom.js';
 import { held } from '../store.js';
-import { bareTime, clockTime, dayName, visible } from '../text.js';
+import { bareTime, clockTime, dayName, deletedText, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
@@ -140,7 +140,9 @@ export function update(element, row, how) {
   const previews = how.app.previews.of(message);
   const uploads = item?.files.length === 0 ? how.app.files.withKeys(item.uploads) : [];
   const buttons = messageButtons(how.app, element, message);
+  const may_remove_hidden = message?.hidden === true && how.app.team.mayRun(how.app.channels.get(message.conversation));
   const signature = JSON.stringify([
+    message?.hidden, may_remove_hidden,
     buttons?.ids,
     (has_summary || previews.length > 0) && how.day,
     message?.previews,
@@ -178,7 +180,7 @@ export function update(element, row, how) {
   element.classList.toggle('called', message !== null && !is_deleted && how.isCall(message));
   element.classList.toggle('editing', message !== null && how.editing === message?.id);
   const [files, ...gone] = is_deleted ? [] : brought(element, message ?? item, how);
-  const note = is_deleted && h('p', { class: 'text', 'data-testid': 'message-text' }, t('message.deleted'));
+  const note = is_deleted && tombstone(message, may_remove_hidden, how);
   const summary = has_summary && threadSummary(how.app, message, unread_replies, () => how.on.thread(message));
   if (is_deleted && author === '') {
     element.replaceChildren(note, summary || '');
@@ -210,6 +212,17 @@ export function update(element, row, how) {
   const same = focused?.dataset.emoji && [...element.querySelectorAll('.reaction')].find(({ dataset }) => dataset.emoji === focused.dataset.emoji);
   if (focused) (element.contains(focused) ? focused : same || element).focus({ preventScroll: true });
   return true;
+}
+
+/**
+ * The placeholder for a deleted message. A moderator who has only hidden it can delete it for everyone from here.
+ * @param {import('../store.js').Message} message
+ * @param {boolean} may_remove
+ * @param {How} how
+ */
+function tombstone(message, may_remove, { on }) {
+  const remove = may_remove && h('button', { type: 'button', class: 'link', 'data-testid': 'delete-for-everyone', onclick: () => on.removeHidden(message) }, t('delete.all.act'));
+  return h('p', { class: 'text', 'data-testid': 'message-text' }, deletedText(message), remove && ' ', remove);
 }
 
 /** What it brings along. */

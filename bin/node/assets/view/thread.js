@@ -33,7 +33,7 @@ export class ThreadView {
     this.composer.element.append(this.also_row);
     this.missed = new NotNotified(app);
     this.guests = new GuestNote(app);
-    this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root) });
+    this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root, this.follow.getAttribute('aria-pressed') !== 'true') });
     this.on = {
       ...acts(app, this.composer, (message) => this.reader.lead(message.seq)),
       leave: () => this.composer.input.focus(),

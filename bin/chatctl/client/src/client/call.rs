@@ -192,6 +192,7 @@ impl Client {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
                         self.record_guests(&response.body);
+                        self.record_hidden(&response.body);
                         return Ok(response);
                     }
                     AttemptOutcome::ClockSkew(_) if renewable && !reasons.maybe_applied => {

@@ -168,6 +168,7 @@ impl Socket {
         let event: Event = serde_json::from_str(&text)
             .map_err(|error| SocketError::Down(format!("invalid frame: {error}")))?;
         self.client.record_guests(text.as_bytes());
+        self.client.record_hidden(text.as_bytes());
         match (event.kind, event.error) {
             (EventKind::Error, Some(failure)) if !event.retry => {
                 Err(SocketError::Refused(failure.into_error(0)))

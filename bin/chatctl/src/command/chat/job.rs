@@ -13,7 +13,8 @@ use super::{
     threads::FollowedThreads,
 };
 use crate::{
-    Channel, Client, ClientError, CommandReply, History, HistoryQuery, Message, Outgoing, Target,
+    Channel, Client, ClientError, CommandReply, Deletion, Departure, History, HistoryQuery,
+    Message, Outgoing, Target,
     app::App,
     command::{group_dm::Recipients, reactions::set_reaction},
 };
@@ -59,8 +60,9 @@ pub(super) enum LineResult {
     Thread(History),
     /// A message was changed. An event reports that if the message has been shown.
     Changed(Box<Message>),
+    Deleted(Box<Deletion>),
     TeamCommand(CommandReply),
-    Left,
+    Left(Departure),
 }
 
 /// A conversation with its newest messages.
@@ -119,7 +121,7 @@ async fn run_line(app: &App, job: LineJob) -> Result<LineResult, ClientError> {
             client.join(&name).await?;
             opened(Recipients::One(Target::Channel(name))).await
         }
-        LineAction::Leave => client.leave(&channel_name(to?)?).await.map(|()| LineResult::Left),
+        LineAction::Leave => client.leave(&channel_name(to?)?).await.map(LineResult::Left),
         LineAction::Inbox => Box::pin(Directory::load(client)).await.map(LineResult::Inbox),
         LineAction::More => {
             let query =
@@ -132,7 +134,9 @@ async fn run_line(app: &App, job: LineJob) -> Result<LineResult, ClientError> {
         }
         LineAction::Thread(id) => thread(client, id).await.map(LineResult::Thread),
         LineAction::Edit(id, text) => client.edit(id, &text).await.map(changed),
-        LineAction::Delete(id) => client.delete(id).await.map(changed),
+        LineAction::Delete(id) => {
+            client.delete_message(id, false).await.map(|it| LineResult::Deleted(Box::new(it)))
+        }
         LineAction::React(id, emoji) => set_reaction(client, id, &emoji, true).await.map(changed),
         LineAction::TeamCommand { name, text } => {
             client.run_slash_command(&name, &to?, &text).await.map(LineResult::TeamCommand)

@@ -73,7 +73,9 @@ impl Transcript {
         let author = output.byline(message);
         let Some(text) = message.text.as_deref().filter(|_| !message.deleted) else {
             // No colon follows the author, so that a message body cannot spoof this line.
-            return self.lines.push(format!("{head} {author} {}", output.dim("(deleted)")));
+            return self
+                .lines
+                .push(format!("{head} {author} {}", output.dim(output.tombstone(message))));
         };
         let text = if mentions_me { output.bold(&escape(text)) } else { escape(text) };
         let edited = if message.edited { " (edited)" } else { "" };

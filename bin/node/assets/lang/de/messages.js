@@ -70,6 +70,7 @@ export const MESSAGES = {
   'day.yesterday': 'Gestern',
 
   'message.deleted': 'Nachricht gelöscht',
+  'message.hidden': 'Nur für dich gelöscht. Andere sehen sie weiterhin.',
   'message.edited': 'bearbeitet',
   'message.edit': 'Nachricht bearbeiten',
   'message.actions': 'Nachrichtenaktionen',

@@ -70,6 +70,7 @@ export const MESSAGES = {
   'day.yesterday': 'Yesterday',
 
   'message.deleted': 'Message deleted',
+  'message.hidden': 'Deleted only for you. Others still see it.',
   'message.edited': 'edited',
   'message.edit': 'Edit message',
   'message.actions': 'Message actions',

@@ -63,8 +63,8 @@ super::table! {
 
     /// Delete a message.
     ///
-    /// Your own message is deleted for everyone; another user's message is hidden only for you. The message keeps its
-    /// `seq`. Deleting it again succeeds.
+    /// Your own message is deleted for everyone; another user's message is hidden only for you, which `hidden` in the
+    /// response reports. The message keeps its `seq`. Deleting it again succeeds.
     delete "/v1/messages/{id}" => delete [guest] {
         tag = "message", operation_id = "delete_message",
         params(("id" = schema::DecimalId, Path)),
@@ -135,7 +135,7 @@ async fn delete(
     key: Key,
     Segment(id): Segment,
 ) -> Result<Json<Message>, ApiError> {
-    Ok(Json(call.delete(caller, key.id, message_id(&id)?).await?.into()))
+    Ok(Json(Message::after_deletion(call.delete(caller, key.id, message_id(&id)?).await?)))
 }
 
 async fn remove(
@@ -144,7 +144,7 @@ async fn remove(
     key: Key,
     Segment(id): Segment,
 ) -> Result<Json<Message>, ApiError> {
-    Ok(Json(call.remove_message(caller, key.id, message_id(&id)?).await?.into()))
+    Ok(Json(Message::after_deletion(call.remove_message(caller, key.id, message_id(&id)?).await?)))
 }
 
 async fn preview(
@@ -245,7 +245,7 @@ impl From<SendMessage> for Draft {
 pub(crate) enum Message {
     /// A readable message.
     Visible(VisibleMessage),
-    /// A deleted message. Deletion for everyone and deletion only for you look the same.
+    /// A message that is deleted for everyone, or hidden for you.
     Deleted(Tombstone),
 }
 
@@ -395,6 +395,11 @@ pub(crate) struct Tombstone {
     /// Always true.
     #[cfg_attr(test, schema(value_type = schema::True))]
     deleted: bool,
+    /// True if you have hidden it, and others can still read it. Otherwise it is false in the response to a deletion,
+    /// and absent elsewhere.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = bool, required = false))]
+    hidden: Option<bool>,
     /// Always null.
     #[cfg_attr(test, schema(value_type = schema::Null))]
     text: (),
@@ -463,6 +468,15 @@ impl Message {
         self
     }
 
+    /// States the result in both cases, so that no client has to conclude from a missing field that a text is gone.
+    fn after_deletion(view: MessageView) -> Self {
+        let mut message = Self::from(view);
+        if let Self::Deleted(tombstone) = &mut message {
+            tombstone.hidden.get_or_insert(false);
+        }
+        message
+    }
+
     fn with_not_notified(mut self, names: Vec<String>) -> Self {
         if let Self::Visible(message) = &mut self {
             message.not_notified = names;
@@ -497,6 +511,7 @@ impl From<MessageView> for Message {
                 guest: details.guest,
                 imported: details.imported,
                 deleted: true,
+                hidden: details.hidden.then_some(true),
                 text: (),
                 replies: details.replies,
                 repliers: details.repliers,

@@ -56,6 +56,11 @@ async fn only_the_author_can_edit_and_the_edit_shows_everywhere() {
     }
 }
 
+fn with_hidden(mut tombstone: Value, hidden: bool) -> Value {
+    tombstone["hidden"] = hidden.into();
+    tombstone
+}
+
 #[tokio::test]
 async fn own_message_is_permanently_deleted_for_everyone() {
     let node = Node::start();
@@ -73,7 +78,8 @@ async fn own_message_is_permanently_deleted_for_everyone() {
     for _ in 0..2 {
         let deleted = change(&node, Method::DELETE, &id, &ann, None).await;
         assert_eq!(deleted.status, StatusCode::OK);
-        assert_eq!(deleted.json, with_reply(node.tombstone(&ann, &id, "@bob", 1)));
+        let expected = with_reply(node.tombstone(&ann, &id, "@bob", 1));
+        assert_eq!(deleted.json, with_hidden(expected, false));
     }
     let seen = with_reply(node.tombstone(&ann, &id, "@ann", 1));
     assert_eq!(node.get(&format!("/v1/messages/{id}"), &bob).await.json, seen);
@@ -100,7 +106,7 @@ async fn another_users_message_is_hidden_only_for_the_caller() {
     let id = node.send(&ann, "@bob", "hi").await;
     assert_eq!(node.get("/v1/me", &bob).await.json["unread"], 1);
     let hidden = change(&node, Method::DELETE, &id, &bob, None).await;
-    assert_eq!(hidden.json, node.tombstone(&ann, &id, "@ann", 1));
+    assert_eq!(hidden.json, with_hidden(node.tombstone(&ann, &id, "@ann", 1), true));
     assert_eq!(node.get(&format!("/v1/messages/{id}"), &bob).await.json, hidden.json);
     assert_eq!(node.get("/v1/me", &bob).await.json["unread"], 0);
     let unchanged = node.get(&format!("/v1/messages/{id}"), &ann).await.json;
@@ -109,6 +115,11 @@ async fn another_users_message_is_hidden_only_for_the_caller() {
     let eve = node.register("eve").await;
     let rejected = change(&node, Method::DELETE, &id, &eve, None).await;
     assert_eq!((rejected.status, rejected.code()), (StatusCode::NOT_FOUND, "no_such_message"));
+    // The mark ends when nobody can read the message any longer.
+    change(&node, Method::DELETE, &id, &ann, None).await;
+    let gone = node.tombstone(&ann, &id, "@ann", 1);
+    assert_eq!(node.get(&format!("/v1/messages/{id}"), &bob).await.json, gone);
+    assert_eq!(change(&node, Method::DELETE, &id, &bob, None).await.json, with_hidden(gone, false));
 }
 
 #[tokio::test]
@@ -131,7 +142,7 @@ async fn edits_and_deletions_reach_the_affected_users() {
     let frame = recv_frame(&mut bobs).await;
     assert_eq!(
         (&frame["type"], &frame["message"]),
-        (&"deleted".into(), &node.tombstone(&ann, &id, "@ann", 1))
+        (&"deleted".into(), &with_hidden(node.tombstone(&ann, &id, "@ann", 1), true))
     );
     change(&node, Method::DELETE, &id, &ann, None).await;
     // Ann received no event for Bob's deletion.

@@ -108,7 +108,9 @@ async fn hiding_a_message_notifies_only_the_users_own_devices() {
     assert_eq!(recv_frame_of_type(&mut bobs, "message").await["message"]["text"], "not for bob");
     node.act(&bob, delete(&message)).await;
     let hidden = recv_frame_of_type(&mut bobs, "deleted").await;
-    assert_eq!(hidden["message"], node.tombstone(&ann, &message, "#general", 1));
+    let mut tombstone = node.tombstone(&ann, &message, "#general", 1);
+    tombstone["hidden"] = true.into();
+    assert_eq!(hidden["message"], tombstone);
     let next = node.send(&ann, "#general", "for both").await;
     let after_hidden = recv_frame_of_type(&mut bobs, "message").await;
     assert_eq!(after_hidden["cursor"], json!(next));
@@ -119,7 +121,7 @@ async fn hiding_a_message_notifies_only_the_users_own_devices() {
     let (mut again, _) = node.follow(&bob, start["cursor"].as_str()).await;
     let first = recv_frame_of_type(&mut again, "message").await;
     assert_eq!(first["cursor"], json!(message));
-    assert_eq!(first["message"], node.tombstone(&ann, &message, "#general", 1));
+    assert_eq!(first["message"], tombstone);
     let (mut whole, _) = node.follow(&ann, start["cursor"].as_str()).await;
     assert_eq!(recv_frame_of_type(&mut whole, "message").await["message"]["text"], "not for bob");
 }

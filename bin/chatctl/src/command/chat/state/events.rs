@@ -39,7 +39,7 @@ impl ChatState {
             (EventKind::Deleted, Some(message))
                 if self.is_in_view(&message.conversation, message.seq) =>
             {
-                self.transcript.plain(&format!("message {} was deleted", message.id));
+                self.report_deletion(message.id, self.transcript.output.hidden.contains(message));
             }
             (EventKind::Reaction, _) if self.is_in_view(&frame.conversation, frame.seq) => {
                 let ReactionFields { id, emoji, given, .. } = (&event.more).into();
@@ -75,6 +75,11 @@ impl ChatState {
             }
             _ => {}
         }
+    }
+
+    pub(super) fn report_deletion(&mut self, id: u64, is_hidden: bool) {
+        let what = if is_hidden { "hidden for you" } else { "deleted" };
+        self.transcript.plain(&format!("message {id} was {what}"));
     }
 
     fn is_open(&self, label: &str) -> bool {

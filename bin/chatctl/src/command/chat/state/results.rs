@@ -6,6 +6,7 @@ use super::{ChatState, Load, Phase};
 use crate::{
     ClientError, Conversation, History, Message, Target,
     command::{
+        admin::undo::how_to_undo,
         chat::{
             action::{AS_TEXT_HINT, LineAction, web_client_alternative},
             conversation::OpenConversation,
@@ -14,6 +15,7 @@ use crate::{
             queue::{QueuedLine, is_temporary},
         },
         inbox::display_label,
+        messages::still_readable,
     },
     fields::ChannelFields,
 };
@@ -105,12 +107,26 @@ impl ChatState {
                 let title = self.directory.title(&message.conversation);
                 self.transcript.note(&format!("changed message {} in {title}", message.id));
             }
+            LineResult::Deleted(deletion) => {
+                let message = &deletion.message;
+                if !self.is_in_view(&message.conversation, message.seq) {
+                    self.report_deletion(message.id, deletion.hidden);
+                }
+                if deletion.hidden {
+                    self.transcript.notice(&still_readable(message));
+                }
+            }
             LineResult::TeamCommand(reply) => match reply.text {
                 Some(text) => self.transcript.plain(&format!("only visible to you: {text}")),
                 None if reply.posted => {}
                 None => self.transcript.note("the command ran without a reply"),
             },
-            LineResult::Left => {}
+            LineResult::Left(departure) => {
+                if let Some(pending) = departure.pending {
+                    let note = how_to_undo(&self.transcript.output, &pending);
+                    self.transcript.note(&note);
+                }
+            }
         }
     }
 

@@ -250,14 +250,15 @@ impl RequestContext {
     /// sequence number. Idempotent.
     ///
     /// # Errors
-    /// There is no such message.
+    /// There is no such message, or the caller is not a member of its channel.
     pub async fn delete(
         &self,
         caller: Caller,
         request: RequestId,
         message: MessageId,
     ) -> Result<MessageView, ServiceError> {
-        self.change(caller, request, Action::Delete { message }).await
+        let deleted = self.change(caller, request, Action::Delete { message }).await;
+        deleted.map_err(|error| self.explain_failed_deletion(caller, message, error))
     }
 
     /// Permanently deletes another user's message for everyone.
@@ -270,8 +271,28 @@ impl RequestContext {
         request: RequestId,
         message: MessageId,
     ) -> Result<MessageView, ServiceError> {
-        self.execute_team_action(caller, request, TeamAction::RemoveMessage { message }).await?;
+        let removed =
+            self.execute_team_action(caller, request, TeamAction::RemoveMessage { message }).await;
+        removed.map_err(|error| self.explain_failed_deletion(caller, message, error))?;
         self.message(caller, message).await
+    }
+
+    /// The fold finds only the messages of the caller's conversations. For one in another public channel, "no such
+    /// message" would suggest that it is gone.
+    fn explain_failed_deletion(
+        &self,
+        caller: Caller,
+        message: MessageId,
+        error: ServiceError,
+    ) -> ServiceError {
+        let is_outsider = |state: &State| {
+            let found = state.message(caller.account, message);
+            found.is_ok_and(|it| !state.is_member(caller.account, it.conversation))
+        };
+        if error.code == Rejection::NoSuchMessage.code() && self.read_untracked(is_outsider) {
+            return Rejection::NotAMember.into();
+        }
+        error
     }
 
     /// Changes a message and returns its current form.
