@@ -260,6 +260,11 @@ pub enum AuditAction {
         /// Its name after.
         to: Name,
     },
+    /// A password-reset link was mailed at somebody else's request.
+    ResetMailed {
+        /// The account that the link is for.
+        account: AccountId,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -327,6 +332,7 @@ impl AuditAction {
             | Self::IdentityMoved { from: account, .. }
             | Self::UserRenamed { account, .. }
             | Self::ResetOpened { account }
+            | Self::ResetMailed { account }
             | Self::ResetRevoked { account }
             | Self::SecondFactorRemoved { account }
             | Self::Bot { bot: account, .. }

@@ -25,6 +25,7 @@ impl State {
             bot_clients,
             link_previews,
             highest_node_id,
+            reset_notices,
             // It lapses below, or a rehearsal would upload into the real cluster's series.
             offsite: _,
             // Its links are removed below.
@@ -78,6 +79,7 @@ impl State {
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();
+        reset_notices.forget_tokens();
         push.remove_subscriptions();
         *enrollments = Map::new();
         *resets = Map::new();

@@ -1,7 +1,8 @@
 //! E-mail: the accounts' addresses, and the mails that carry links.
 //!
 //! An address is sealed, and the state finds it by a keyed hash. It becomes an account's only when a link that was sent
-//! to it is used. `mails` has the queue and its links, and `missed` the messages that a notification announces.
+//! to it is used. `mails` has the queue and its links, and `missed` the messages that a notification announces. The link of
+//! an invite is not enough, as `invites` explains.
 //!
 //! Invariants:
 //! - An address belongs to at most one account, and is erased with it.
@@ -34,8 +35,9 @@ use crate::{
     id::{AccountId, TokenHash},
     import::CLAIM_LIFETIME_US,
     invites::InviteTerms,
-    limits::{DAY_US, LEVEL_15},
+    limits::{DAY_US, LEVEL_15, LEVEL_19},
     outcome::CommandResponse,
+    password_resets::RESET_LIFETIME_US,
     permissions::Permission,
     persistent_map::Map,
     rejection::Rejection,
@@ -110,12 +112,18 @@ pub enum EmailAction {
     },
     /// Turn the caller's notifications on or off.
     SetNotifications(bool),
+    /// Mail a password-reset link to another account's confirmed address.
+    Reset {
+        /// The username.
+        user: String,
+    },
 }
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Email {
     contacts: Map<AccountId, Contact>,
     by_address: Map<TokenHash, AccountId>,
+    invited: invites::InvitedAddresses,
     mails: Map<MailId, Mail>,
     by_token: Map<TokenHash, MailId>,
     failures: Map<MailKey, String>,
@@ -138,6 +146,7 @@ impl EmailAction {
             Self::Remove { .. } => Class(LEVEL_15, GUEST | RESERVE | ERASES),
             Self::SetNotifications(false) => Class(LEVEL_15, GUEST | RESERVE | ERASES),
             Self::SetNotifications(true) => Class(LEVEL_15, GUEST | ERASES),
+            Self::Reset { .. } => Class(LEVEL_19, RESERVE),
         }
     }
 
@@ -159,6 +168,7 @@ impl EmailAction {
 
 impl Email {
     fn remove_contact(&mut self, account: AccountId) -> Option<Contact> {
+        self.invited.remove(account);
         let contact = self.contacts.remove(&account)?;
         self.by_address.remove(&contact.address.hash);
         self.failures.remove(&MailKey::Notification(account));
@@ -203,24 +213,56 @@ impl State {
             EmailAction::Claim { to, user } => self.mail_claim_link(entry, by, to, user)?,
             EmailAction::Set { to, password_generation } => {
                 self.check_generation(by, *password_generation)?;
-                // Whether the address is taken shows only at the confirmation, to somebody who can read its mail.
-                self.check_mail(entry, to, Purpose::Confirm(by))?;
-                self.email.revoke(|mail| {
-                    mail.purpose == Purpose::Confirm(by)
-                        && mail.to.as_ref().is_some_and(|it| it.hash != to.hash)
-                });
-                self.queue_mail(entry, to, (by, Purpose::Confirm(by)), entry.time_us + DAY_US);
+                self.set_address(entry, by, to)?;
             }
             EmailAction::Confirm { token_hash } => self.confirm_address(entry, by, token_hash)?,
             EmailAction::Remove { password_generation } => {
                 self.check_generation(by, *password_generation)?;
-                self.drop_address(entry, by);
+                self.drop_address(entry, by, by);
             }
             EmailAction::SetNotifications(is_on) => {
                 self.set_mail_notifications(entry, by, *is_on)?;
             }
+            EmailAction::Reset { user } => self.mail_reset_link(entry, by, user)?,
         }
         Ok((CommandResponse::SettingChanged, None))
+    }
+
+    fn set_address(&mut self, entry: Entry, by: AccountId, to: &Address) -> Result<(), Rejection> {
+        // The link of the invite has already come through this address.
+        if self.email.invited.account(&to.hash) == Some(by) && to.is_valid() {
+            self.add_contact(by, to.clone());
+            self.email.revoke(|mail| mail.purpose == Purpose::Confirm(by));
+            return Ok(());
+        }
+        // Whether the address is taken shows only at the confirmation, to somebody who can read its mail.
+        self.check_mail(entry, to, Purpose::Confirm(by))?;
+        self.email.revoke(|mail| {
+            mail.purpose == Purpose::Confirm(by)
+                && mail.to.as_ref().is_some_and(|it| it.hash != to.hash)
+        });
+        self.queue_mail(entry, to, (by, Purpose::Confirm(by)), entry.time_us + DAY_US);
+        Ok(())
+    }
+
+    fn mail_reset_link(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        user: &str,
+    ) -> Result<(), Rejection> {
+        let account = self.account_to_reset(by, Permission::ResetPassword, user)?;
+        let contact = self.contact(account).filter(|_| self.may_reset_by_mail(account));
+        let to = contact.ok_or(Rejection::ResetNotMailable)?.address.clone();
+        self.check_mail(entry, &to, Purpose::Reset(account))?;
+        self.queue_mail(
+            entry,
+            &to,
+            (by, Purpose::Reset(account)),
+            entry.time_us + RESET_LIFETIME_US,
+        );
+        self.audit(entry, by, AuditAction::ResetMailed { account });
+        Ok(())
     }
 
     fn mail_claim_link(
@@ -233,7 +275,7 @@ impl State {
         self.check_permission(by, Permission::IssueClaimLinks)?;
         let account = self.existing_user(user)?;
         self.is_claimable(account).then_some(()).ok_or(Rejection::NotClaimable)?;
-        self.check_address_free(to, None)?;
+        self.check_address_unknown(to)?;
         self.check_mail(entry, to, Purpose::Claim(account))?;
         // An earlier link may have gone to the wrong person.
         self.email.revoke(|mail| {
@@ -250,13 +292,8 @@ impl State {
         Ok(())
     }
 
-    fn check_address_free(
-        &self,
-        address: &Address,
-        except: Option<AccountId>,
-    ) -> Result<(), Rejection> {
-        let owner = self.account_by_address(&address.hash).filter(|it| Some(*it) != except);
-        if owner.is_some() { Err(Rejection::EmailTaken) } else { Ok(()) }
+    fn check_address_unknown(&self, address: &Address) -> Result<(), Rejection> {
+        if self.email.is_known(&address.hash) { Err(Rejection::EmailTaken) } else { Ok(()) }
     }
 
     fn confirm_address(
@@ -269,10 +306,13 @@ impl State {
             .usable_mail(token, entry.time_us)
             .filter(|it| it.purpose == Purpose::Confirm(account));
         let address = mail.and_then(|it| it.to.clone()).ok_or(Rejection::EmailLinkUnknown)?;
-        self.check_address_free(&address, Some(account))?;
-        if self.account_by_address(&address.hash).is_none() {
-            self.drop_address(entry, account);
-            self.add_contact(account, address);
+        match self.account_by_address(&address.hash) {
+            Some(owner) if owner != account => return Err(Rejection::EmailTaken),
+            Some(_) => {}
+            None => {
+                self.drop_address(entry, account, account);
+                self.add_contact(account, address);
+            }
         }
         self.email.revoke(|mail| mail.purpose == Purpose::Confirm(account));
         Ok(())
@@ -282,6 +322,9 @@ impl State {
     fn add_contact(&mut self, account: AccountId, address: Address) {
         self.revoke_invites_to(address.hash, |_| true);
         if self.contact(account).is_none() && self.account_by_address(&address.hash).is_none() {
+            for invited in self.email.invited.account(&address.hash).into_iter().chain([account]) {
+                self.email.invited.remove(invited);
+            }
             self.email.by_address.insert(address.hash, account);
             let contact = Contact {
                 address,
@@ -296,7 +339,8 @@ impl State {
     }
 
     /// Removes an account's address with its links, and tells that address. Its owner may not be the one who did this.
-    pub(crate) fn drop_address(&mut self, entry: Entry, account: AccountId) {
+    /// `by` is the account itself, or the creator of the reset link that was used.
+    pub(crate) fn drop_address(&mut self, entry: Entry, account: AccountId, by: AccountId) {
         self.revoke_mailed_links(account);
         let Some(Contact { address, .. }) = self.email.remove_contact(account) else { return };
         self.erasure.record_deletion(entry.time_us);
@@ -304,7 +348,7 @@ impl State {
             self.queue_mail(
                 entry,
                 &address,
-                (account, Purpose::Removed(account)),
+                (by, Purpose::Removed(account)),
                 entry.time_us + 7 * DAY_US,
             );
         }

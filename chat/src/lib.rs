@@ -84,6 +84,7 @@ pub mod problems;
 pub mod profiles;
 pub mod push;
 pub mod reactions;
+pub mod reset_notices;
 pub mod retention;
 pub mod revocation;
 pub mod saved;

@@ -8,6 +8,7 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
+    email::Purpose,
     hash::{self, Tag},
     id::{AccountId, TokenHash},
     limits::{self, DAY_US, LEVEL_7, SECOND_US, shrinkable},
@@ -15,6 +16,7 @@ use crate::{
     permissions::Permission,
     rejection::Rejection,
     request::{Admission, RequestId},
+    reset_notices::ResetKind,
     second_factor::CodeCheck,
     state::State,
 };
@@ -59,19 +61,38 @@ impl State {
         user: &str,
         token: TokenHash,
     ) -> ExecResult {
-        self.check_permission(by, Permission::ResetPassword)?;
-        let account = self.existing_user(user)?;
-        self.check_permission_on(by, Permission::ResetPassword, account)?;
-        self.check_not_bot(account)?;
-        if self.account_known(account).suspended {
-            return Err(Rejection::AccountSuspended);
-        }
+        let account = self.account_to_reset(by, self.reset_link_permission(), user)?;
         let expires_us = entry.time_us + RESET_LIFETIME_US;
         let issuer = (self.level >= LEVEL_7).then_some(by);
         let link = ResetLink { account, expires_us, is_used: false, issuer };
         self.add_reset_link(token, link, entry.time_us);
         self.audit(entry, by, AuditAction::ResetOpened { account });
         Ok((CommandResponse::ResetOpened { account, expires_us }, None))
+    }
+
+    /// The permission that the creator of a reset link needs.
+    pub(crate) fn reset_link_permission(&self) -> Permission {
+        if self.has_safe_defaults() {
+            Permission::ReceiveResetLink
+        } else {
+            Permission::ResetPassword
+        }
+    }
+
+    pub(crate) fn account_to_reset(
+        &self,
+        by: AccountId,
+        permission: Permission,
+        user: &str,
+    ) -> Result<AccountId, Rejection> {
+        self.check_permission(by, permission)?;
+        let account = self.existing_user(user)?;
+        self.check_permission_on(by, permission, account)?;
+        self.check_not_bot(account)?;
+        if self.account_known(account).suspended {
+            return Err(Rejection::AccountSuspended);
+        }
+        Ok(account)
     }
 
     /// Gives the account's link with this expiry the token of a retry.
@@ -132,9 +153,11 @@ impl State {
 
     /// Uses up a link, and revokes everything that an attacker who held the account may have created to keep access.
     pub(crate) fn use_reset_link(&mut self, entry: Entry, account: AccountId, link: TokenHash) {
+        let by = self.reset_issuer(&link).filter(|_| self.has_safe_defaults()).unwrap_or(account);
+        self.record_reset(account, by, ResetKind::Password);
         // With an address of their own, the attacker could reset the password again.
         if !self.use_mailed_link(account, &link) {
-            self.drop_address(entry, account);
+            self.drop_address(entry, account, by);
         }
         if let Some(&claim) = self.claims.link(&link).filter(|claim| claim.account == account) {
             let expires_us = claim.expires_us.min(self.time_us() + USED_CLAIM_KEPT_US);
@@ -151,6 +174,12 @@ impl State {
         for bot in self.bots_of(account).collect::<Vec<_>>() {
             self.revoke_bot_secrets(bot);
         }
+    }
+
+    /// The account that has created a reset link or had it mailed. A claim link resets nothing.
+    fn reset_issuer(&self, link: &TokenHash) -> Option<AccountId> {
+        let mail = self.usable_mail(link, 0).filter(|it| matches!(it.purpose, Purpose::Reset(_)));
+        mail.map(|it| it.by).or_else(|| self.resets.get(link)?.issuer)
     }
 
     /// A password-reset link or a claim link.
@@ -252,7 +281,7 @@ pub(crate) const RESET_ISSUERS: Section = Section {
             let may_issue = |issuer| {
                 state.is_active(issuer)
                     && state
-                        .check_permission_on(issuer, Permission::ResetPassword, link.account)
+                        .check_permission_on(issuer, state.reset_link_permission(), link.account)
                         .is_ok()
             };
             policy.require(link.account, "issuer_not_allowed", link.issuer.is_some_and(may_issue));

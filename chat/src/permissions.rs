@@ -16,8 +16,10 @@ pub enum Permission {
     Invite,
     /// Suspend and unsuspend accounts.
     Suspend,
-    /// Create password-reset links.
+    /// Have a password-reset link mailed to a person, and revoke such links.
     ResetPassword,
+    /// Also receive the link, which opens the account. Below level 19, `ResetPassword` includes this.
+    ReceiveResetLink,
     /// Change roles.
     SetRole,
     /// Set who may register.
@@ -116,10 +118,13 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners. Guests have none.
-pub const TEAM: [(Permission, [Scope; 3]); 22] = [
+///
+/// Old entries replay by this table too, so a released row never changes. A stricter rule is a new row.
+pub const TEAM: [(Permission, [Scope; 3]); 23] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
+    (Permission::ReceiveResetLink, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::RenameUser, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::SetRole, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRegistration, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),

@@ -59,6 +59,7 @@ impl State {
             preferences: _,
             second_factors: _,
             enrollments: _,
+            reset_notices: _,
             identities: _,
             push: _,
             settings: _,

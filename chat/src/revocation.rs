@@ -12,6 +12,7 @@ use crate::{
     id::AccountId,
     limits::{LEVEL_7, LEVEL_14, LEVEL_17},
     password_resets::{RESET_LIFETIME_US, ResetLink},
+    permissions::Permission,
     state::State,
 };
 
@@ -39,13 +40,22 @@ impl State {
         }
     }
 
-    /// Revokes the links with which an admin could become another person. This runs once, when the level rises to 19.
-    pub(crate) fn revoke_admins_links(&mut self) {}
+    /// Revokes the unused reset links that admins have received. This runs once, when the level rises to 19.
+    pub(crate) fn revoke_admins_links(&mut self) {
+        let may_receive = |it| self.check_permission(it, Permission::ReceiveResetLink).is_ok();
+        let mut resets = self.resets.clone();
+        resets.retain(|link| link.is_used || link.issuer.is_some_and(may_receive));
+        self.resets = resets;
+    }
 
     pub(crate) fn drop_links_by(&mut self, issuer: AccountId, with_invites: bool) {
         self.resets.retain(|link| link.is_used || link.issuer != Some(issuer));
         self.claims.revoke(|link| link.issuer == Some(issuer));
-        self.email.revoke(|mail| mail.by == issuer && matches!(mail.purpose, Purpose::Claim(_)));
+        self.email.revoke(|mail| {
+            let is_for_another =
+                matches!(mail.purpose, Purpose::Reset(account) if account != issuer);
+            mail.by == issuer && (is_for_another || matches!(mail.purpose, Purpose::Claim(_)))
+        });
         if with_invites {
             self.invites.retain(|invite| invite.by != issuer);
         }

@@ -16,6 +16,7 @@ use crate::{
     outcome::{CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
+    reset_notices::ResetKind,
     sealed::Sealed,
     state::State,
 };
@@ -238,6 +239,7 @@ impl State {
         }
         self.second_factors.get(&account).ok_or(Rejection::NoSecondFactor)?;
         self.drop_second_factor(account);
+        self.record_reset(account, by, ResetKind::SecondFactor);
         self.end_sessions_without_factor(account);
         self.audit(entry, by, AuditAction::SecondFactorRemoved { account });
         let event = Event::AccountChanged { index: entry.index, account };

@@ -110,6 +110,8 @@ pub(crate) struct Identities {
     checks: Map<AccountId, LastCheck>,
     /// The log time since which each linked account has been suspended.
     suspensions: Map<AccountId, u64>,
+    /// The issuer of the refresh tokens from below level 19, once a node has named it.
+    old_tokens_issuer: Option<TokenHash>,
 }
 
 impl Identities {

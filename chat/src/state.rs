@@ -53,6 +53,7 @@ use crate::{
     push::{self, Push},
     reactions::{self, Reactions},
     request::RequestId,
+    reset_notices::{self, ResetNotices},
     retention::{self, ChannelRetention},
     saved,
     scheduled::{self, store::Schedules},
@@ -165,6 +166,7 @@ pub struct State {
     pub(crate) highest_node_id: u64,
     pub(crate) offsite: Arc<offsite::Offsite>,
     pub(crate) directory_entries: Map<AccountId, sso::directory_entry::StoredEntry>,
+    pub(crate) reset_notices: ResetNotices,
 }
 
 impl State {
@@ -229,6 +231,7 @@ impl State {
             highest_node_id: 0,
             offsite: Arc::default(),
             directory_entries: Map::new(),
+            reset_notices: ResetNotices::default(),
         }
     }
 
@@ -303,7 +306,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
-            highest_node_id offsite directory_entries
+            highest_node_id offsite directory_entries reset_notices
         }
     }
 
@@ -511,4 +514,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     sso::directory_entry::DIRECTORY_ENTRIES,
     accounts::usernames::USERNAMES,
     undo::checkpoint::ABANDONED,
+    reset_notices::RESET_NOTICES,
+    reset_notices::ENDED_TOKENS,
+    email::checkpoint::INVITED_ADDRESSES,
+    sso::recheck::OLD_TOKENS_ISSUER,
 ];

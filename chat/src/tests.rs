@@ -2,6 +2,7 @@
 //! limit. Random commands are in `tests/fold`.
 
 mod access_kit;
+mod account_takeover;
 mod activity;
 mod annotations;
 mod api_tokens;

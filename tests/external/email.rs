@@ -160,8 +160,9 @@ impl Team {
             let link = self.mailed_link(name, "#invite=").await;
             self.ok(name, &["register", name, "--invite", &link]);
             self.fails("eve", &["register", "eve", "--invite", &link], "invite");
+            assert_eq!(self.ok(name, &["account", "email"]), "no e-mail address\n");
             assert_eq!(
-                self.ok(name, &["account", "email"]),
+                self.ok(name, &["account", "email", &address(name)]),
                 format!("{}, notifications on\n", address(name))
             );
             assert_eq!(self.count(name).await, 1);

@@ -187,6 +187,8 @@ impl Team {
             self.tokens.insert(user, field(&session, "token"));
             self.at_provider(user, json!({"purpose": "confirm"}), user).await;
             self.enroll(user, json!({})).await;
+            self.ok(user, "PUT /v1/me/email", json!({"email": format!("{user}@example.org")}))
+                .await;
         }
         self.chatctl("admin role ann admin");
         self.ok("ann", "POST /v1/channels", json!({"name": "project"})).await;
@@ -200,6 +202,8 @@ impl Team {
         let gus = json!({"name": "gus", "password": PASSWORD, "invite": self.link("gus", "#invite=").await});
         self.tokens.insert("gus", field(&self.ok("", "POST /v1/register", gus).await, "token"));
         self.enroll("gus", json!({"password": PASSWORD})).await;
+        let address = json!({"email": "gus@example.org", "password": PASSWORD});
+        self.ok("gus", "PUT /v1/me/email", address).await;
         spare
     }
 

@@ -88,6 +88,7 @@ impl State {
             bot_clients,
             email,
             scheduled,
+            reset_notices,
             // Removed by `remove_feature_data`.
             directory_entries: _,
             second_factors: _,
@@ -150,6 +151,7 @@ impl State {
         guest_ends.remove(&account);
         bot_clients.remove(&account);
         email.forget(account);
+        reset_notices.truncate(account, 0);
         scheduled.remove_of(account, |_, _| true);
     }
 

@@ -11,8 +11,10 @@ use crate::{
     command::class::{Class, ERASES, RESERVE},
     delivery::{Delivered, StreamId},
     email::{AlertTime, MailKey, MailStep},
-    id::AccountId,
-    limits::{LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
+    id::{AccountId, TokenHash},
+    limits::{
+        LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18, LEVEL_19,
+    },
     link_previews::PreviewStep,
     offsite::OffsiteStep,
     outcome::{Applied, CommandResponse},
@@ -82,6 +84,8 @@ pub enum SystemAction {
     Offsite(Box<OffsiteStep>),
     /// Record a person's display name and address at the single sign-on provider.
     DirectoryEntry(Box<DirectoryEntry>),
+    /// Record the hash of the issuer of the refresh tokens that name none. Only the first one counts.
+    BindOldTokens(TokenHash),
 }
 
 impl SystemAction {
@@ -111,6 +115,7 @@ impl SystemAction {
             Self::NodeId(_) => Class(LEVEL_18, RESERVE),
             Self::Offsite(_) => Class(LEVEL_18, RESERVE),
             Self::DirectoryEntry(_) => Class(LEVEL_18, RESERVE | ERASES),
+            Self::BindOldTokens(_) => Class(LEVEL_19, RESERVE),
         }
     }
 }
@@ -165,6 +170,7 @@ impl State {
                 self.record_mail_failure(*key, reason.as_deref())
             }
             SystemAction::Alert(time) => self.set_alert_time(*time),
+            SystemAction::BindOldTokens(issuer) => self.bind_old_tokens(*issuer),
             SystemAction::NodeId(id) => self.record_node_id(*id),
             SystemAction::Offsite(step) => self.apply_offsite_step(entry, step),
             SystemAction::PushKey(key) => self.offer_push_key(key),

@@ -5,7 +5,7 @@ use alloc::string::String;
 use super::{Address, Contact, MAILS_MAX, Mail, MailId, MailKey, TOKENS_PER_MAIL_MAX};
 use crate::{
     checkpoint::section::{Section, all, item},
-    id::AccountId,
+    id::{AccountId, TokenHash},
 };
 
 pub(crate) const ADDRESSES: Section = Section {
@@ -72,5 +72,24 @@ pub(crate) const FAILURES: Section = Section {
             "missing_mail",
             state.email.failures.keys().all(|key| state.has_mail(*key)),
         );
+    },
+};
+
+pub(crate) const INVITED_ADDRESSES: Section = Section {
+    tag: 109,
+    name: "invited_addresses",
+    items: |state| all(state.email.invited.by_account.iter()),
+    load: |state, bytes| {
+        let (account, address) = item::<(AccountId, TokenHash)>(bytes)?;
+        let is_new = state.email.invited.account(&address).is_none();
+        is_new.then(|| state.email.invited.insert(account, address))
+    },
+    check: |state, policy| {
+        for (&account, address) in state.email.invited.by_account.iter() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("confirmed", state.contact(account).is_none());
+            require("taken", state.account_by_address(address).is_none());
+        }
     },
 };

@@ -70,7 +70,7 @@ pub struct Mail {
     pub to: Option<Address>,
     /// The reason for it.
     pub purpose: Purpose,
-    /// The account that caused it, whose language it is written in.
+    /// The account that caused it.
     pub by: AccountId,
     /// The log time at which it was queued.
     pub created_us: u64,
@@ -292,7 +292,7 @@ impl State {
     }
 
     /// A reset unlinks the provider, which would undo an offboarding there.
-    fn may_reset_by_mail(&self, account: AccountId) -> bool {
+    pub(super) fn may_reset_by_mail(&self, account: AccountId) -> bool {
         self.is_active(account)
             && !self.has_identity(account)
             && self.check_password_login(account).is_ok()
@@ -388,13 +388,16 @@ impl State {
         })
     }
 
-    /// Uses up a mailed link, which proves that `account` reads the recipient's mail. Returns false for another link.
+    /// Uses up a mailed link, and records its recipient for `account`. Returns false for another link.
     pub(crate) fn use_mailed_link(&mut self, account: AccountId, token: &TokenHash) -> bool {
         let id = self.email.by_token.get(token).copied();
-        let Some(to) = id.and_then(|id| self.email.mails.get_mut(&id)?.to.take()) else {
-            return false;
-        };
-        self.add_contact(account, to);
+        let Some(mail) = id.and_then(|id| self.email.mails.get_mut(&id)) else { return false };
+        let Some(to) = mail.to.take() else { return false };
+        if mail.purpose == Purpose::Invite && self.has_safe_defaults() {
+            self.add_invited_address(account, to.hash);
+        } else {
+            self.add_contact(account, to);
+        }
         self.revoke_mailed_links(account);
         true
     }

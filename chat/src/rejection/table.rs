@@ -202,7 +202,7 @@ rejections! {
         "ask an admin";
     ResetUnknown: Forbidden, "reset_unknown",
         "this password-reset link is invalid, used, expired or revoked",
-        "ask an admin for a new link";
+        "request a new link by mail, or ask an owner for one";
     InviteInvalid: OutOfBounds, "invite_invalid",
         format!(
             "an invite can have 1 to {} uses and up to {} channels, and must last {} seconds to {} days",
@@ -589,4 +589,7 @@ rejections! {
         "a change of the channel's retention is in its undo period", "undo it, or wait until it takes effect";
     TooManyNames: Conflict, "too_many_names",
         at_most(USERNAMES_MAX, "usernames per account"), "choose one of its former names, which the audit log shows";
+    ResetNotMailable: Conflict, "reset_not_mailable",
+        "the account has no confirmed e-mail address, or depends on single sign-on",
+        "an owner can create a link with `chatctl admin reset-password USER`";
 }

@@ -1,8 +1,8 @@
-//! Moving an identity: an admin's link proves whose account it is for, so it can take the identity from a second account
+//! Moving an identity: an owner's link proves whose account it is for, so it can take the identity from a second account
 //! that an earlier sign-in has created.
 //!
 //! Invariants:
-//! - A link that anybody can request moves nothing.
+//! - A reset link that was mailed moves nothing, because anybody can request one.
 //! - No move suspends an admin or an owner, undoes an offboarding, or bypasses a second factor.
 //! - No move suspends an account that has written a message, or that was not created by a sign-in at the provider.
 

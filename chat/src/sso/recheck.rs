@@ -3,6 +3,9 @@
 //!
 //! A refusal suspends nobody and deletes no API token. A provider also refuses a token that was used twice, which a
 //! failover can cause, so signing in again must undo it.
+//!
+//! From level 19 on, a node seals each token for its issuer, so no other provider receives it. Older tokens name none,
+//! and the state records one for all of them.
 
 use alloc::vec::Vec;
 
@@ -14,7 +17,7 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
-    id::AccountId,
+    id::{AccountId, TokenHash},
     outcome::{CommandResponse, Event},
     rejection::Rejection,
     sealed::Sealed,
@@ -45,7 +48,7 @@ pub struct Rechecked {
 /// The numbers of active accounts that are linked to the provider.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct RecheckCounts {
-    /// Those with a refresh token.
+    /// Those with a refresh token of the current provider.
     pub checked: usize,
     /// Those without one.
     pub unchecked: usize,
@@ -96,9 +99,33 @@ impl State {
         self.identities.grants.keys().copied().filter(|id| self.refresh_token(*id).is_some())
     }
 
+    /// The issuer of the refresh tokens that name none, once it is recorded.
+    #[must_use]
+    pub const fn old_tokens_issuer(&self) -> Option<TokenHash> {
+        self.identities.old_tokens_issuer
+    }
+
+    /// Whether there are refresh tokens, and [their issuer](Self::old_tokens_issuer) has yet to be recorded.
+    #[must_use]
+    pub fn has_unbound_tokens(&self) -> bool {
+        self.old_tokens_issuer().is_none() && self.identities.sealed_values().next().is_some()
+    }
+
+    pub(crate) fn bind_old_tokens(&mut self, issuer: TokenHash) -> Result<(), Rejection> {
+        self.has_unbound_tokens().then_some(()).ok_or(Rejection::NoSuchIdentity)?;
+        self.identities.old_tokens_issuer = Some(issuer);
+        Ok(())
+    }
+
     /// Counts the linked accounts.
     #[must_use]
     pub fn recheck_counts(&self) -> RecheckCounts {
+        self.recheck_counts_with(|_| true)
+    }
+
+    /// Counts them for the provider whose tokens `is_usable` selects.
+    #[must_use]
+    pub fn recheck_counts_with(&self, is_usable: impl Fn(&Sealed) -> bool) -> RecheckCounts {
         let mut counts = RecheckCounts::default();
         for id in self
             .identities
@@ -107,9 +134,9 @@ impl State {
             .filter(|id| self.has_identity(**id) && self.is_active(**id))
         {
             match self.identities.grants.get(id) {
-                Some(Grant::Token(_)) => counts.checked += 1,
+                Some(Grant::Token(token)) if is_usable(token) => counts.checked += 1,
                 Some(Grant::Refused) => counts.refused += 1,
-                None => counts.unchecked += 1,
+                Some(Grant::Token(_)) | None => counts.unchecked += 1,
             }
         }
         counts
@@ -172,4 +199,15 @@ pub(crate) const GRANTS: Section = Section {
             require("too_large", grant.token().is_none_or(is_token));
         }
     },
+};
+
+/// Has at most one item.
+pub(crate) const OLD_TOKENS_ISSUER: Section = Section {
+    tag: 110,
+    name: "sso_old_tokens_issuer",
+    items: |state| all(state.old_tokens_issuer().into_iter()),
+    load: |state, bytes| {
+        state.identities.old_tokens_issuer.replace(item(bytes)?).is_none().then_some(())
+    },
+    check: |_, _| {},
 };

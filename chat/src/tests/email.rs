@@ -43,7 +43,7 @@ pub(super) fn send(world: &mut World, token: u8) {
     step(world, MailStep::Finish(id, Delivery::Sent)).unwrap();
 }
 
-fn invite(to: u8) -> Action {
+pub(super) fn invite(to: u8) -> Action {
     Action::Email(EmailAction::Invite {
         to: address(to),
         lifetime_us: 7 * DAY_US,
@@ -65,7 +65,7 @@ fn request_reset(world: &mut World, token: u8) -> Outcome {
 }
 
 /// Mia has the address 10.
-fn with_address() -> (World, AccountId) {
+pub(super) fn with_address() -> (World, AccountId) {
     let mut world = closed_team();
     must(&mut world, "mia", set(10));
     send(&mut world, 100);
@@ -74,7 +74,7 @@ fn with_address() -> (World, AccountId) {
     (world, mia)
 }
 
-fn works(world: &World, token: u8) -> bool {
+pub(super) fn works(world: &World, token: u8) -> bool {
     world.state.unused_reset_link(&[token; 32], world.clock_us).is_some()
 }
 
@@ -90,8 +90,9 @@ fn the_links_of_successive_leaders_all_work_until_one_is_used() {
     assert_eq!(register_by(&mut world, "old", 100), Err(Rejection::InviteUnknown));
     register_by(&mut world, "new", 101).unwrap();
     assert_eq!(register_by(&mut world, "again", 102), Err(Rejection::InviteUnknown));
-    assert_eq!(world.state.account_by_address(&[10; 32]), Some(world.id("new")));
     assert_eq!(world.act("adam", invite(10)).outcome, Err(Rejection::EmailTaken));
+    must(&mut world, "new", set(10));
+    assert_eq!(world.state.account_by_address(&[10; 32]), Some(world.id("new")));
 }
 
 #[test]
@@ -130,9 +131,9 @@ fn a_mailed_claim_link_confirms_its_address_and_ends_with_one_to_another() {
 }
 
 #[test]
-fn a_mailed_reset_keeps_the_second_factor_and_an_admins_link() {
+fn a_mailed_reset_keeps_the_second_factor_and_an_owners_link() {
     let (mut world, mia) = with_address();
-    must(&mut world, "adam", open_reset("mia", [50; 32]));
+    must(&mut world, "olga", open_reset("mia", [50; 32]));
     request_reset(&mut world, 101).unwrap();
     request_reset(&mut world, 102).unwrap();
     let mut protected = world.clone();

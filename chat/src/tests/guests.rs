@@ -121,7 +121,8 @@ fn a_guest_creates_joins_and_adds_nothing_and_admins_manage_guests_as_members() 
     assert_eq!(world.send("gus", "@mia", "hi"), Err(Rejection::NoSuchUser));
     world.send("mia", "@gus", "hi").unwrap();
     world.send("gus", "@mia", "hi").unwrap();
-    must(&mut world, "adam", open_reset("gus", [2; 32]));
+    must(&mut world, "olga", open_reset("gus", [2; 32]));
+    must(&mut world, "adam", Action::Team(TeamAction::RevokeReset { user: "gus".into() }));
     must(&mut world, "adam", suspend("gus", true));
 }
 

@@ -104,6 +104,10 @@ fn try_permission(
         Permission::Invite => invite(1, 1, &[]),
         Permission::Suspend => suspend(other, true),
         Permission::ResetPassword => open_reset(other, [2; 32]),
+        Permission::ReceiveResetLink => {
+            super::access_kit::raise(&mut world.state, crate::limits::LEVEL_19);
+            open_reset(other, [2; 32])
+        }
         Permission::RenameUser => super::usernames::rename(other, "renamed"),
         Permission::SetRole => {
             let now = world.state.account_named(other).unwrap().role;

@@ -115,6 +115,44 @@ async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_provider_gets_no_token_of_the_old_one_and_signs_nobody_out() {
+    let (provider, new_provider) = (OidcProvider::start().await, OidcProvider::start().await);
+    let mut cluster = Cluster::init(PROGRAMS, 1);
+    cluster.serve_plaintext();
+    cluster.configure(&(provider.config() + "recheck = '2s'\n" + CONFIG));
+    cluster.set_feature_level(1, chat::limits::LEVEL_18);
+    cluster.spawn_all().await;
+    let owner = cluster.owner().await.token().unwrap();
+    let mut team = Team { api: cluster.api(1), cluster, provider, node: 1, owner };
+    team.set(json!({"sso_signup": true})).await;
+
+    // Ann's token names no issuer. She is suspended, so that no recheck replaces it with one that does.
+    team.sign_in("ann").await;
+    team.expect("PATCH /v1/admin/users/ann", &team.owner, json!({"suspended": true}), "ok").await;
+    let bob = token(&team.sign_in("bob").await);
+    team.cluster.terminate(1).await;
+    team.cluster.set_feature_level(1, chat::limits::NEWEST_LEVEL);
+    team.cluster.spawn_all().await;
+    team.wait_for_rotation().await;
+    team.wait_for_counts(1, 0).await;
+
+    team.cluster.terminate(1).await;
+    let file = team.cluster.node_dir(1).join("node.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    fs::write(&file, text.replace(&team.provider.config(), &new_provider.config())).unwrap();
+    team.provider = new_provider;
+    team.cluster.spawn_all().await;
+    team.expect("PATCH /v1/admin/users/ann", &team.owner, json!({"suspended": false}), "ok").await;
+    let cat = token(&team.sign_in("cat").await);
+    team.wait_for_rotation().await;
+
+    // The new provider would have refused the two older tokens.
+    let expected = json!({"recheck": 2, "checked": 1, "unchecked": 2, "refused": 0});
+    assert_eq!(team.recheck_status().await, expected);
+    assert!(team.accepts(&bob).await && team.accepts(&cat).await);
+}
+
 /// Checks that `refuse` stops these tokens, and closes the sockets that they have opened.
 async fn check_refusal(team: &Team, tokens: [&str; 2], refuse: impl FnOnce()) {
     let url = format!("{}/v1/events", team.cluster.url(team.node).replace("http://", "ws://"));

@@ -10,7 +10,7 @@ use std::{
 };
 
 use chat::{
-    AccountId,
+    AccountId, TokenHash,
     sealed::{SealKeyId, Sealed},
 };
 use ring::{
@@ -53,8 +53,10 @@ pub enum Purpose {
     PushSubscription(AccountId),
     /// The state of a single sign-on in progress, which the browser holds.
     SsoTicket,
-    /// The refresh token of an identity at the single sign-on provider.
+    /// The refresh token of an identity at the single sign-on provider, below level 19.
     RefreshToken,
+    /// A refresh token of the issuer with this hash.
+    RefreshTokenOf(TokenHash),
     /// An e-mail address. It has no owner, because it moves from an invite to the new account.
     EmailAddress,
     /// The bucket of off-site backups, its credentials, and the keys that write there.
@@ -97,6 +99,7 @@ impl Purpose {
             Self::PushSubscription(account) => format!("push-subscription:{}", account.0),
             Self::SsoTicket => "sso-ticket".to_owned(),
             Self::RefreshToken => "refresh-token".to_owned(),
+            Self::RefreshTokenOf(issuer) => format!("refresh-token:{}", hex::encode(issuer)),
             Self::EmailAddress => "email-address".to_owned(),
             Self::OffsiteTarget => "offsite-target".to_owned(),
         }

@@ -167,6 +167,12 @@ impl Provider {
         &self.settings.issuer
     }
 
+    /// Returns the client's id at the provider.
+    #[must_use]
+    pub fn client_id(&self) -> &str {
+        &self.settings.client_id
+    }
+
     /// Returns the URL at which the person signs in. With `offline`, it asks for a refresh token.
     ///
     /// # Errors

@@ -54,6 +54,7 @@ fn an_unlinked_guest_joins_signs_in_and_resets_with_a_password_until_promoted() 
     register_by(&mut world, "gus", 1).unwrap();
     let gus = world.id("gus");
     world.login("gus").outcome.unwrap();
+    must(&mut world, "gus", set(10));
     request_reset(&mut world, 2).unwrap();
     apply(&mut world, reset(gus, 2, 3)).unwrap();
     assert!(world.state.may_be_mailed(gus, world.clock_us + 40 * DAY_US));

@@ -27,6 +27,7 @@ recipes!(ACTIONS: EmailAction, |d|
     2 => Confirm { token_hash: d.mailed_token(Purpose::Confirm(d.focus.actor)).unwrap_or_default() },
     1 => Remove { password_generation: d.generation() },
     1 => SetNotifications(d.one_in(2)),
+    2 => Reset { user: d.user_where(|state, id| state.contact(id).is_some()) },
 );
 
 recipes!(STEPS: MailStep, |d|

@@ -46,6 +46,9 @@ pub struct DutyOptions {
 impl Service {
     /// Runs all duties, until `stop` is true and the mails and rechecks in flight are recorded.
     pub async fn run_duties(self, options: DutyOptions, stop: watch::Receiver<bool>) {
+        // The duties are awaited. This task has nothing to finish, and ends with its set.
+        let mut binding = JoinSet::new();
+        binding.spawn(self.clone().bind_old_tokens());
         let mut duties = JoinSet::new();
         let expiry = Expiry::new(self.shared.uptime.clone(), options.trusted_downtime);
         duties.spawn(run(expiry, self.clone(), stop.clone()));

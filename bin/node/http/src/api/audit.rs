@@ -73,7 +73,7 @@ pub(crate) struct AuditEntry {
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
     /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private`,
-    /// `device_snapshots`, `rename_user` or `move_identity` (with the suspended account in `user`).
+    /// `device_snapshots`, `rename_user`, `mail_reset` or `move_identity` (with the suspended account in `user`).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -186,6 +186,7 @@ impl AuditEntry {
                 self.with_rename(from.as_str(), to.as_str())
             }
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
+            AuditAction::ResetMailed { .. } => Self { act: "mail_reset", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
             AuditAction::CallUrlSet => Self { act: "call_url", ..self },

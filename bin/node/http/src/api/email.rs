@@ -24,6 +24,7 @@ super::table! {
     /// Add or change your e-mail address.
     ///
     /// The address gets a link that works for a day. It becomes yours when you confirm it, and your old one is told.
+    /// The address to which your invite was mailed becomes yours at once.
     put "/v1/me/email" => set_email [guest] {
         tag = "account", request_body = SetEmail,
         responses((status = 204, description = "The link is on its way")),
@@ -79,6 +80,7 @@ async fn own_email(
         email: own.address,
         unconfirmed: own.unconfirmed,
         directory_email: own.of_directory,
+        invited: own.is_invited.then_some(true),
         notifications: own.wants_notifications,
     }))
 }
@@ -171,6 +173,9 @@ struct OwnEmail {
     /// notifications, and only while you have no confirmed address.
     #[serde(skip_serializing_if = "Option::is_none")]
     directory_email: Option<String>,
+    /// True if your invite was mailed and you have yet to enter your address; absent otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invited: Option<bool>,
     /// Whether you get a mail about unread mentions and direct messages.
     notifications: bool,
 }

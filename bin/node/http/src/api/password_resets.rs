@@ -1,6 +1,7 @@
 //! Password-reset links.
 
 use axum::{Json, http::StatusCode};
+use chat::reset_notices::{self, ResetKind};
 use engine::{
     clock::utc::rfc3339,
     service,
@@ -18,11 +19,18 @@ use crate::{
 };
 
 super::table! {
-    /// Create a password-reset link for a user. The link works once and expires after a day.
+    /// Create a password-reset link for a user. The link works once and expires after a day. Owners only.
     post "/v1/admin/users/{name}/reset" => open_reset {
         tag = "admin",
         params(("name" = schema::Name, Path)),
         responses((status = 201, description = "The link", body = Link)),
+    }
+
+    /// Mail a password-reset link to a user's confirmed address. The mail names you.
+    post "/v1/admin/users/{name}/reset/email" => mail_reset {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The link is on its way")),
     }
 
     /// Revoke an account's unused password-reset link.
@@ -47,6 +55,16 @@ async fn open_reset(
     Segment(name): Segment,
 ) -> Result<(StatusCode, Json<Link>), ApiError> {
     Ok((StatusCode::CREATED, Json(call.create_reset_link(caller, key.id, &name).await?.into())))
+}
+
+async fn mail_reset(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.mail_reset_link(caller, key.id, &name).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 async fn revoke_reset(
@@ -84,6 +102,18 @@ pub(crate) struct Link {
     expires: String,
 }
 
+/// A reset of one of your credentials by another person.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ResetNotice {
+    /// `password` if that person's password-reset link was used, or `second_factor` if they removed yours.
+    kind: &'static str,
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    by: String,
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    time: String,
+}
+
 /// The request body of `POST /v1/reset`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -102,5 +132,15 @@ pub(crate) struct Reset {
 impl From<service::Link> for Link {
     fn from(link: service::Link) -> Self {
         Self { token: link.token, link: link.url, expires: rfc3339(link.expires_us) }
+    }
+}
+
+impl From<reset_notices::ResetNotice> for ResetNotice {
+    fn from(notice: reset_notices::ResetNotice) -> Self {
+        let kind = match notice.kind {
+            ResetKind::Password => "password",
+            ResetKind::SecondFactor => "second_factor",
+        };
+        Self { kind, by: notice.by, time: rfc3339(notice.time_us) }
     }
 }

@@ -73,7 +73,8 @@ async fn security(
     BeforeEnrollment(Reader { caller, call }): BeforeEnrollment<Reader>,
     _: Params<ReadQuery>,
 ) -> Result<Json<Security>, ApiError> {
-    Ok(Json(call.security(caller)?.into()))
+    let resets = call.reset_notices(caller)?.into_iter().map(Into::into).collect();
+    Ok(Json(Security { resets, ..call.security(caller)?.into() }))
 }
 
 async fn begin_totp(
@@ -202,6 +203,10 @@ pub(crate) struct Security {
     second_factor_required: bool,
     /// Whether this session can do nothing until you set up a second factor.
     must_enroll: bool,
+    /// The latest resets of your password or second factor by other people, newest first; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(test, schema(required = false))]
+    resets: Vec<super::password_resets::ResetNotice>,
 }
 
 impl ChangeTotp {
@@ -221,6 +226,7 @@ impl From<second_factor::Security> for Security {
             recovery_codes_left: security.recovery_codes_left,
             second_factor_required: security.second_factor_required,
             must_enroll: security.must_enroll,
+            resets: Vec::new(),
         }
     }
 }

@@ -101,8 +101,16 @@ impl Team {
             .to_owned()
     }
 
-    /// Invites Bob by mail, and returns his token.
+    /// Like [`Self::invited_bob`], after he has entered his address.
     async fn bob(&self) -> String {
+        let bob = self.invited_bob().await;
+        let address = json!({"email": "bob@example.org", "password": PASSWORD});
+        self.node.write(&bob, "PUT /v1/me/email", address).await;
+        bob
+    }
+
+    /// Invites Bob by mail, and returns his token.
+    async fn invited_bob(&self) -> String {
         self.node
             .write(&self.ann, "POST /v1/admin/invites/email", json!({"to": "bob@example.org"}))
             .await;
@@ -220,6 +228,28 @@ async fn a_reset_is_answered_alike_for_every_address_until_the_rate_limit() {
     assert!(
         accepted >= 60 && team.node.core.query(|state| state.waiting_mails(0).count()) <= before
     );
+}
+
+#[tokio::test]
+async fn an_admins_link_goes_only_to_an_address_that_the_member_has_entered() {
+    const MAIL: &str = "/v1/admin/users/bob/reset/email";
+    let team = Team::start().await;
+    let (node, bob) = (&team.node, team.invited_bob().await);
+    let cy = node.register("cy").await;
+    node.write(&team.ann, "PATCH /v1/admin/users/cy", json!({"role": "admin"})).await;
+    assert_eq!(node.get("/v1/me/email", &bob).await.json["invited"], true);
+    assert_eq!(node.call(Method::POST, MAIL, Some(&cy), None).await.code(), "reset_not_mailable");
+
+    let address = json!({"email": "bob@example.org", "password": PASSWORD});
+    node.write(&bob, "PUT /v1/me/email", address).await;
+    assert_eq!(node.call(Method::POST, MAIL, Some(&cy), None).await.status, 204);
+    assert!(team.mail("bob@example.org", "#reset=").await.text.starts_with("@cy has requested"));
+    assert_eq!(node.get("/v1/admin/audit", &team.ann).await.json["items"][0]["act"], "mail_reset");
+
+    let link = node.call(Method::POST, "/v1/admin/users/bob/reset", Some(&team.ann), None).await;
+    let reset = json!({"token": link.json["token"], "new_password": "another long password"});
+    assert_eq!(team.open("/v1/reset", reset).await.status, 200);
+    team.mail("bob@example.org", "was reset with a link from @ann").await;
 }
 
 #[tokio::test]

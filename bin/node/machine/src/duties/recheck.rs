@@ -41,12 +41,14 @@ pub enum Verdict {
     Failed(String),
     /// The response is lost for this reason, so the provider may have used up the token.
     Lost(String),
+    /// The token is another provider's, and was not sent.
+    OtherIssuer,
 }
 
 impl Verdict {
     fn reason(&self) -> Option<&str> {
         match self {
-            Self::Accepted | Self::Refused => None,
+            Self::Accepted | Self::Refused | Self::OtherIssuer => None,
             Self::NoGroups => {
                 Some("the provider sends no groups claim, so its user directory may be down")
             }
@@ -81,6 +83,8 @@ pub struct Recheck {
     /// The start of each recheck whose result is not recorded yet.
     in_flight: BTreeMap<AccountId, Duration>,
     errors: BTreeMap<AccountId, Failing>,
+    /// The nonces of the tokens of other providers. Their accounts are unchecked until they have a new one.
+    foreign: BTreeMap<AccountId, [u8; 12]>,
 }
 
 impl Duty for Recheck {
@@ -140,7 +144,9 @@ impl Recheck {
         if !(std::mem::replace(&mut self.led_at_last_poll, leads) && leads) {
             (self.next, self.due, self.errors) = Default::default();
         } else if self.due.is_empty() && self.paused_until <= now {
-            let accounts = state.rechecked_accounts();
+            self.foreign
+                .retain(|id, nonce| state.refresh_token(*id).is_some_and(|it| it.nonce == *nonce));
+            let accounts = state.rechecked_accounts().filter(|id| !self.foreign.contains_key(id));
             self.next =
                 accounts.map(|id| (id, self.next.remove(&id).unwrap_or_default())).collect();
             self.errors.retain(|id, _| self.next.contains_key(id));
@@ -173,6 +179,13 @@ impl Recheck {
         (verdict, successor): (Verdict, Option<Sealed>),
     ) -> Vec<Effect<Self>> {
         let Some(&began) = self.in_flight.get(&account) else { return Vec::new() };
+        if verdict == Verdict::OtherIssuer {
+            self.foreign.insert(account, token.nonce);
+            self.in_flight.remove(&account);
+            self.next.remove(&account);
+            self.errors.remove(&account);
+            return Vec::new();
+        }
         let retry = RETRY_MAX.min(self.period / 4);
         // The rest of the period is for the poll interval, the queue and the provider's response.
         let interval = if verdict.reason().is_none() { self.period * 3 / 4 } else { retry };

@@ -66,6 +66,8 @@ pub struct OwnEmail {
     pub unconfirmed: Option<String>,
     /// The address from the directory, which gets notifications unless there is a confirmed one.
     pub of_directory: Option<String>,
+    /// Whether the account was created through a mailed invite, and has yet to enter its address.
+    pub is_invited: bool,
     /// Whether missed messages are announced.
     pub wants_notifications: bool,
 }
@@ -152,6 +154,7 @@ impl RequestContext {
             is_available: service.mailer().is_ok(),
             address: open(state.contact(caller.account)).transpose()?,
             of_directory: open(state.directory_contact(caller.account)).transpose()?,
+            is_invited: state.has_invited_address(caller.account),
             unconfirmed: unconfirmed.map(|it| service.open_address(it)).transpose()?,
             wants_notifications: state
                 .notification_contact(caller.account)
@@ -159,7 +162,7 @@ impl RequestContext {
         })
     }
 
-    /// Mails the link that makes an address the caller's.
+    /// Mails the link that makes an address the caller's. The address of the caller's invite needs none.
     ///
     /// # Errors
     /// The address or the password is wrong, there is no relay, or the daily limit is reached.

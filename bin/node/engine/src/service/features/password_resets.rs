@@ -2,19 +2,38 @@
 
 use std::net::IpAddr;
 
-use chat::{CommandResponse, FirstFactor, Rejection, RequestId, SignIn, TeamAction};
+use chat::{
+    Action, CommandResponse, FirstFactor, Rejection, RequestId, SignIn, TeamAction,
+    email::EmailAction,
+    reset_notices::{ResetKind, ResetNotice},
+};
 
 use super::{link::extract_token, password, session::generate_token, users::lookup_username};
 use crate::{
+    clock::utc::rfc3339,
     genesis::token_hash,
     service::{Caller, Link, NewSession, RequestContext, ServiceError, context::unexpected_result},
 };
+
+/// The error for a session that another person's reset has ended. The web client reads the name from the message.
+pub(super) fn ended_by(ResetNotice { kind, by, time_us }: &ResetNotice) -> ServiceError {
+    let time = rfc3339(*time_us);
+    let cause = match kind {
+        ResetKind::Password => format!("your password was reset with a link from @{by}"),
+        ResetKind::SecondFactor => format!("your second factor was removed by @{by}"),
+    };
+    ServiceError {
+        message: format!("your session has ended, because {cause} at {time}"),
+        hint: "log in again; if you did not expect this, tell an owner".to_owned(),
+        ..Rejection::SessionEnded.into()
+    }
+}
 
 impl RequestContext {
     /// Creates a single-use password reset link for an account.
     ///
     /// # Errors
-    /// The caller may not reset this account's password, or it does not exist.
+    /// The caller may not receive such a link, or the account does not exist.
     pub async fn create_reset_link(
         &self,
         caller: Caller,
@@ -23,7 +42,14 @@ impl RequestContext {
     ) -> Result<Link, ServiceError> {
         let (token, token_hash) = generate_token()?;
         let action = TeamAction::OpenReset { user: lookup_username(name)?, token_hash };
-        let accepted = self.execute_team_action(caller, request, action).await?;
+        let accepted = self.execute_team_action(caller, request, action).await.map_err(|error| {
+            if error.code != Rejection::NotAllowed.code() {
+                return error;
+            }
+            let hint = "only owners receive a reset link; an admin can have one mailed to a member with \
+                        `chatctl admin reset-password USER --mail`";
+            ServiceError { hint: hint.to_owned(), ..error }
+        })?;
         let CommandResponse::ResetOpened { expires_us, .. } = accepted.response else {
             return Err(unexpected_result(&accepted));
         };
@@ -31,6 +57,31 @@ impl RequestContext {
         self.read_untracked(|state| state.reset_link(&token_hash, 0))
             .ok_or(Rejection::NoSuchReset)?;
         Ok(self.service.link("reset", token, expires_us))
+    }
+
+    /// Mails a password-reset link to an account's confirmed address.
+    ///
+    /// # Errors
+    /// The caller may not reset this account's password, there is no relay, or the account cannot get such a mail.
+    pub async fn mail_reset_link(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        name: &str,
+    ) -> Result<(), ServiceError> {
+        self.require_role(caller, chat::Role::Admin).await?;
+        self.service.mailer()?;
+        let action = EmailAction::Reset { user: lookup_username(name)? };
+        self.execute(caller, request, Action::Email(action)).await.map(drop)
+    }
+
+    /// Returns the latest resets of the caller's credentials by other people, newest first.
+    ///
+    /// # Errors
+    /// The caller is an API token.
+    pub fn reset_notices(&self, caller: Caller) -> Result<Vec<ResetNotice>, ServiceError> {
+        caller.require_session()?;
+        Ok(self.read_state(|state| state.reset_notices(caller.account)))
     }
 
     /// Revokes an account's unused password-reset link.

@@ -106,7 +106,7 @@ impl RequestContext {
             return Ok(caller);
         }
         self.barrier().await?;
-        Ok(self.find_session(token)?)
+        self.find_session(token).map_err(|rejection| self.refusal(&token, rejection))
     }
 
     /// Returns this context for one of the few requests that a session may make before it has set up the second factor
@@ -193,6 +193,12 @@ impl RequestContext {
         caller.require_session()?;
         self.barrier().await?;
         Ok(self.read_untracked(|state| caller.check_role(state, self.service.clock_us(), role))?)
+    }
+
+    /// The error for a refused token. It names the person whose reset has ended the session, if any.
+    fn refusal(&self, token: &TokenHash, rejection: Rejection) -> ServiceError {
+        let notice = self.read_untracked(|state| state.reset_that_ended(token));
+        notice.map_or_else(|| rejection.into(), |it| super::password_resets::ended_by(&it))
     }
 
     fn find_session(&self, token: TokenHash) -> Result<Caller, Rejection> {

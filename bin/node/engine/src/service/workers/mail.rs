@@ -21,6 +21,7 @@ use crate::{
                 parse_known_address,
                 text::{CONVERSATIONS_MAX, Missed, Text, full_name},
             },
+            link::extract_token,
             push::notification,
             session::generate_token,
         },
@@ -73,7 +74,7 @@ impl Service {
         let failure = self.mailer()?.transport.send(Some(mail)).await.err();
         let fault = failure.as_ref().map(|it| it.fault);
         self.metrics().email.count_attempt(fault);
-        let reason = failure.map(|it| it.to_string());
+        let reason = failure.map(|it| without_tokens(&it.to_string(), &mail.text));
         self.set_mail_failure(reason.clone());
         let response = match fault {
             None => Response::Final(Delivery::Sent),
@@ -105,24 +106,30 @@ impl Service {
     }
 
     fn queued_text(&self, mail: &email::Mail, token: String) -> Text {
-        let (writer, expires_us) = (self.writer(mail.by), mail.expires_us);
-        let (user, inviter, invite) = {
+        // The recipient of an invite or a claim link has chosen no language yet.
+        let recipient =
+            mail.purpose.account().filter(|_| !matches!(mail.purpose, Purpose::Claim(_)));
+        let (writer, expires_us) = (self.writer(recipient.unwrap_or(mail.by)), mail.expires_us);
+        let (user, by, invite) = {
             let state = self.inner.fold.state();
             let user = mail.purpose.account().and_then(|id| state.name(id)).unwrap_or_default();
             (user, full_name(&state, mail.by), state.inviter(&token_hash(&token), 0))
         };
+        let other = (recipient != Some(mail.by)).then_some(by.as_str());
         match mail.purpose {
             Purpose::Invite => writer.invite(
-                &inviter,
+                &by,
                 invite.and_then(|(_, guest)| guest),
                 &self.link("invite", token, expires_us),
             ),
             Purpose::Claim(_) => writer.claim(&user, &self.claim_link(token, expires_us)),
-            Purpose::Reset(_) => writer.reset(&user, &self.link("reset", token, expires_us)),
+            Purpose::Reset(_) => writer.reset(&user, other, &self.link("reset", token, expires_us)),
             Purpose::Confirm(_) => {
                 writer.confirmation(&user, &self.link("confirm-email", token, expires_us))
             }
-            Purpose::Removed(_) => writer.removal(&user),
+            Purpose::Removed(_) => {
+                other.map_or_else(|| writer.removal(&user), |by| writer.reset_by(&user, by))
+            }
         }
     }
 
@@ -163,5 +170,24 @@ impl Service {
             ..text.mail(to, format!("{account}.{}.{}", newest.id, newest.time_us), now_us)
         };
         self.deliver_mail(&mail).await
+    }
+}
+
+/// Removes the tokens of a mail's links from the relay's response. A spam filter may quote a link, and admins read this.
+fn without_tokens(reason: &str, text: &str) -> String {
+    let links = text.lines().filter(|line| line.starts_with("http"));
+    let tokens = links.map(extract_token).filter(|it| !it.is_empty() && !it.contains('/'));
+    tokens.fold(reason.to_owned(), |reason, token| reason.replace(token, "TOKEN"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_response_that_quotes_a_link_loses_its_token() {
+        let text =
+            "Choose here:\n\nhttps://chat.example.org/#reset=s3cret\nhttps://chat.example.org/\n";
+        let reason =
+            super::without_tokens("550 blocked: https://chat.example.org/#reset=s3cret", text);
+        assert_eq!(reason, "550 blocked: https://chat.example.org/#reset=TOKEN");
     }
 }

@@ -77,6 +77,20 @@ fn an_account_that_always_times_out_does_not_stop_the_rechecks_of_others() {
     }
 }
 
+#[test]
+fn a_token_of_another_provider_is_tried_once_and_records_nothing() {
+    let (state, mut duty, mut tried) = (linked_team(), Recheck::new(PERIOD), 0);
+    for now in (0..4).map(|periods| PERIOD * periods) {
+        duty.find_due(&state, true, now);
+        while let Some(request) = duty.start(&state, now) {
+            let response = (Verdict::OtherIssuer, None);
+            assert!(duty.on_response(&state, (now, u64::MAX), request, response).is_empty());
+            tried += 1;
+        }
+    }
+    assert_eq!((tried, duty.error()), (20, None));
+}
+
 /// Runs one check per second, and returns for each whether its verdict counts.
 fn certainties(checks: &[(u64, Verdict)]) -> Vec<bool> {
     let mut duty = Recheck::new(Duration::from_mins(15));

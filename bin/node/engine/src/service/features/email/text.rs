@@ -146,17 +146,24 @@ impl Writer {
         self.with_link(subject, &lead, link, self.unexpected())
     }
 
-    pub(crate) fn reset(&self, user: &str, link: &Link) -> Text {
+    /// `by` is the admin who has requested the link, unless the recipient has.
+    pub(crate) fn reset(&self, user: &str, by: Option<&str>, link: &Link) -> Text {
         let team = &self.team;
+        let origin = by.map_or_else(String::new, |by| {
+            self.choose(
+                format!("{by} has requested this link for you. Do not pass it on, not even to an admin.\n"),
+                format!("{by} hat diesen Link für dich angefordert. Gib ihn nicht weiter, auch nicht an einen Admin.\n"),
+            )
+        });
         let (subject, lead, otherwise) = self.choose(
             (
                 format!("Reset your password for {team}"),
-                format!("Choose a new password for your account @{user} at {team} here:"),
+                format!("{origin}Choose a new password for your account @{user} at {team} here:"),
                 "If you did not ask for it, ignore this e-mail. Your password stays as it is.",
             ),
             (
                 format!("Passwort für {team} zurücksetzen"),
-                format!("Wähle hier ein neues Passwort für dein Konto @{user} bei {team}:"),
+                format!("{origin}Wähle hier ein neues Passwort für dein Konto @{user} bei {team}:"),
                 "Wenn du ihn nicht angefordert hast, ignoriere diese E-Mail. Dein Passwort bleibt unverändert.",
             ),
         );
@@ -178,6 +185,30 @@ impl Writer {
         self.with_link(subject, &lead, link, self.unexpected())
     }
 
+    /// The notice that a reset link from another person was used, which also removes the address.
+    pub(crate) fn reset_by(&self, user: &str, by: &str) -> Text {
+        let Self { team, address, .. } = self;
+        let (subject, body) = self.choose(
+            (
+                format!("Your password for {team} was reset"),
+                format!(
+                    "The password of your account @{user} at {team} was reset with a link from {by}. This address no \
+                     longer belongs to the account; add it again in the account settings.\n\n\
+                     If that was not you, tell an owner at once.\n\n{address}/\n"
+                ),
+            ),
+            (
+                format!("Dein Passwort für {team} wurde zurückgesetzt"),
+                format!(
+                    "Das Passwort deines Kontos @{user} bei {team} wurde mit einem Link von {by} zurückgesetzt. Diese \
+                     Adresse gehört nicht mehr zum Konto; füge sie in den Kontoeinstellungen wieder hinzu.\n\n\
+                     Wenn du das nicht warst, wende dich sofort an einen Eigentümer.\n\n{address}/\n"
+                ),
+            ),
+        );
+        Text { subject, body }
+    }
+
     pub(crate) fn removal(&self, user: &str) -> Text {
         let Self { team, address, .. } = self;
         let (subject, body) = self.choose(
@@ -185,7 +216,7 @@ impl Writer {
                 format!("Your e-mail address at {team} has changed"),
                 format!(
                     "This address no longer belongs to the account @{user} at {team}. It was changed or removed in the \
-                     account settings, or a password-reset link from an admin was used.\n\n\
+                     account settings, or a password-reset link was used.\n\n\
                      If that was not you, tell an admin at once.\n\n{address}/\n"
                 ),
             ),
@@ -193,7 +224,7 @@ impl Writer {
                 format!("Deine E-Mail-Adresse bei {team} wurde geändert"),
                 format!(
                     "Diese Adresse gehört nicht mehr zum Konto @{user} bei {team}. Sie wurde in den Kontoeinstellungen \
-                     geändert oder entfernt, oder ein Link eines Admins zum Zurücksetzen des Passworts wurde verwendet.\n\n\
+                     geändert oder entfernt, oder ein Link zum Zurücksetzen des Passworts wurde verwendet.\n\n\
                      Wenn du das nicht warst, wende dich sofort an einen Admin.\n\n{address}/\n"
                 ),
             ),

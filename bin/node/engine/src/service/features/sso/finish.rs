@@ -188,8 +188,8 @@ impl RequestContext {
         let (name, is_admin) = (holder.name, holder.role >= Role::Admin);
         let steps = match (is_admin, holder.suspended) {
             (true, _) => format!("an owner to make @{name} a member, to suspend it and then"),
-            (false, false) => format!("an admin to suspend @{name} and then"),
-            (false, true) => "an admin".to_owned(),
+            (false, false) => format!("an owner to suspend @{name} and then"),
+            (false, true) => "an owner".to_owned(),
         };
         ServiceError {
             message: format!("this identity is linked to the account `@{name}`"),

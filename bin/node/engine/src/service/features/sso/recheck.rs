@@ -1,21 +1,28 @@
 //! Storing and redeeming refresh tokens. `machine::duties::recheck` decides when.
+//!
+//! A token is sealed for its issuer, so a node with another provider cannot even open it.
 
 use std::{sync::PoisonError, time::Duration};
 
 use chat::{
-    AccountId, Role,
-    limits::LEVEL_15,
+    AccountId, Role, State, SystemAction, TokenHash,
+    limits::{LEVEL_15, LEVEL_19},
     sealed::Sealed,
     sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
 use futures_util::FutureExt as _;
 use machine::duties::recheck::Verdict;
 use oidc::{OidcError, RefreshToken, Refreshed};
+use tokio::time::sleep;
 
+use super::{Backend, names};
 use crate::{
-    seal::Purpose,
+    seal::{Purpose, SealError},
     service::{Caller, RequestContext, Service, ServiceError},
 };
+
+/// The time between checks for old tokens that have no issuer yet.
+const BIND_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of rechecks, as one node sees it.
 #[derive(Clone, Debug)]
@@ -33,11 +40,58 @@ impl Service {
         self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.level() >= LEVEL_15
     }
 
+    /// The hash that binds a token. It covers the client id too, because a provider refuses another client's tokens.
+    /// Without a provider it is one that no issuer has.
+    fn token_issuer(&self) -> TokenHash {
+        self.sso().map_or([0; 32], |sso| match &sso.backend {
+            Backend::Oidc(provider) => names::identity(provider.issuer(), provider.client_id()),
+            Backend::Directory(_) => names::identity("ldap", ""),
+        })
+    }
+
+    /// Opens a refresh token. Returns `None` for one of another issuer.
+    fn open_refresh_token(
+        &self,
+        old_issuer: Option<TokenHash>,
+        sealed: &Sealed,
+    ) -> Result<Option<Vec<u8>>, SealError> {
+        let issuer = self.token_issuer();
+        let old = old_issuer.is_none_or(|it| it == issuer).then_some(Purpose::RefreshToken);
+        for purpose in [Purpose::RefreshTokenOf(issuer)].into_iter().chain(old) {
+            match self.unseal(purpose, sealed) {
+                Err(SealError::NotAuthentic) => {}
+                result => return result.map(Some),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Binds the tokens from below level 19 to the leader's issuer, as soon as the cluster has that level. This does not
+    /// wait for `recheck` to be on, because the issuer may have changed by then.
+    pub(crate) async fn bind_old_tokens(self) {
+        while self.inner.fold.state().old_tokens_issuer().is_none() {
+            let is_due = self.inner.fold.state().has_unbound_tokens();
+            if is_due
+                && self.level() >= LEVEL_19
+                && self.is_leader()
+                && let Err(error) =
+                    self.record(SystemAction::BindOldTokens(self.token_issuer())).await
+            {
+                tracing::debug!(%error, "cannot bind the refresh tokens to their issuer");
+            }
+            sleep(BIND_INTERVAL).await;
+        }
+    }
+
     /// Seals a refresh token. If that fails, the sign-in goes on, and `doctor` counts the account as unchecked.
     pub(super) fn seal_refresh_token(&self, token: Option<&RefreshToken>) -> Option<Sealed> {
         let token = token.filter(|_| self.stores_refresh_tokens())?;
-        let sealed =
-            self.seal(Purpose::RefreshToken, token.0.as_bytes()).map_err(|error| error.to_string());
+        let purpose = if self.inner.fold.state().has_safe_defaults() {
+            Purpose::RefreshTokenOf(self.token_issuer())
+        } else {
+            Purpose::RefreshToken
+        };
+        let sealed = self.seal(purpose, token.0.as_bytes()).map_err(|error| error.to_string());
         let sealed = sealed.and_then(|it| {
             let problem = || format!("it has more than {REFRESH_TOKEN_BYTES_MAX} bytes");
             Some(it).filter(|it| it.ciphertext.len() <= REFRESH_TOKEN_BYTES_MAX).ok_or_else(problem)
@@ -52,8 +106,10 @@ impl Service {
         sealed: &Sealed,
     ) -> Result<(Verdict, Option<Sealed>), String> {
         let sso = self.sso().map_err(|error| error.message)?;
+        let old_issuer = self.inner.fold.state().old_tokens_issuer();
         let token =
-            self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
+            self.open_refresh_token(old_issuer, sealed).map_err(|error| error.to_string())?;
+        let Some(token) = token else { return Ok((Verdict::OtherIssuer, None)) };
         if let Some(directory) = self.directory() {
             return Ok((directory.recheck(self, &token).boxed().await, None));
         }
@@ -94,10 +150,13 @@ impl RequestContext {
     /// The caller lacks the permission.
     pub async fn recheck_status(&self, caller: Caller) -> Result<RecheckStatus, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
-        let sso = self.service.sso().ok();
+        let (sso, state) = (self.service.sso().ok(), self.read_state(State::clone));
+        let is_usable = |token: &Sealed| {
+            self.service.open_refresh_token(state.old_tokens_issuer(), token) != Ok(None)
+        };
         Ok(RecheckStatus {
             period: sso.and_then(|sso| sso.recheck),
-            counts: self.read_state(chat::State::recheck_counts),
+            counts: state.recheck_counts_with(is_usable),
             error: sso.and_then(|sso| {
                 sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
             }),
