@@ -29,6 +29,9 @@ pub struct AccountEmail {
     /// The address in the directory, which gets notifications unless there is a confirmed one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory_email: Option<String>,
+    /// Whether the account was created through a mailed invite, and has yet to enter its address.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub invited: bool,
     /// Whether unread mentions and direct messages are announced by mail.
     pub notifications: bool,
 }

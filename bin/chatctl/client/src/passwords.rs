@@ -19,6 +19,18 @@ pub struct ResetLink {
     pub more: Map<String, Value>,
 }
 
+/// A reset of one of the current user's credentials by another person.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct ResetNotice {
+    /// `password` if that person's reset link was used, or `second_factor` if they removed it.
+    pub kind: String,
+    /// That person's username.
+    pub by: String,
+    /// The time of the reset.
+    pub time: String,
+}
+
 impl Client {
     /// Changes the password and revokes all other sessions.
     pub async fn set_password(&self, current: &str, new: &str) -> Result<(), ClientError> {
@@ -35,10 +47,17 @@ impl Client {
         Ok(())
     }
 
-    /// Creates a single-use password reset link.
+    /// Creates a single-use password reset link. Owners only.
     pub async fn open_reset(&self, name: &str) -> Result<ResetLink, ClientError> {
         let path = vec!["admin", "users", name, "reset"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
+    }
+
+    /// Mails a password reset link to a user's confirmed address.
+    pub async fn mail_reset(&self, name: &str) -> Result<(), ClientError> {
+        let path = vec!["admin", "users", name, "reset", "email"];
+        self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?;
+        Ok(())
     }
 
     /// Revokes a user's unused password-reset link.

@@ -28,6 +28,9 @@ pub struct AccountSecurity {
     pub second_factor_required: bool,
     /// Whether this session can do nothing but set up a second factor.
     pub must_enroll: bool,
+    /// The latest resets of the password or the second factor by other people, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resets: Vec<crate::ResetNotice>,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,

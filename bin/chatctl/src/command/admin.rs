@@ -41,9 +41,9 @@ pub(crate) enum AdminCommand {
         after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
     )]
     Suspend(users::SuspendArgs),
-    /// Create a single-use password reset link for a user, valid for one day
+    /// Create a single-use password reset link for a user (owners only), or mail one
     #[command(
-        after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --revoke"
+        after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --mail\n  chatctl admin reset-password bob --revoke"
     )]
     ResetPassword(password_reset::ResetArgs),
     /// Create or mail the links with which people take over their imported accounts (owners only)

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    ClientError, LdapLogin, LoginResponse,
+    ClientError, LdapLogin, LoginResponse, ResetNotice,
     app::App,
     args::{Name, duration},
     code_input::{self, CodeArgs},
@@ -30,7 +30,13 @@ pub(super) async fn register(app: &mut App, args: RegisterArgs) -> Result<(), Cl
     let RegisterArgs { name: Name(name), invite, password } = args;
     let password = password_input::obtain(app, &password, &name, true)?;
     let response = app.anonymous().register(&name, &password, invite.as_deref()).await?;
-    finish_login(app, &response, "registered", None).await
+    finish_login(app, &response, "registered", None).await?;
+    if invite.is_some() && app.anonymous().email().await.is_ok_and(|it| it.invited) {
+        app.output.note(
+            "to get notifications and password resets by mail, run `chatctl account email ADDRESS`",
+        );
+    }
+    Ok(())
 }
 
 pub(super) const HELP: &str = "\
@@ -154,7 +160,20 @@ pub(super) async fn finish_login(
             "your team requires two-factor authentication: run `chatctl account 2fa enable` before anything else",
         );
     }
+    // The login has succeeded in any case.
+    for notice in app.anonymous().security().await.map(|it| it.resets).unwrap_or_default() {
+        app.output.note(&reset_text(app, &notice));
+    }
     Ok(())
+}
+
+fn reset_text(app: &App, ResetNotice { kind, by, time, .. }: &ResetNotice) -> String {
+    let (by, time) = (visible_line(by), app.output.time(time));
+    if kind == "second_factor" {
+        format!("{time}: @{by} removed your second factor")
+    } else {
+        format!("{time}: your password was reset with a link from @{by}")
+    }
 }
 
 pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {

@@ -24,7 +24,7 @@ Setting or removing an address needs your password. Only you and the admins can 
 
 #[derive(Args, Debug)]
 pub(crate) struct EmailArgs {
-    /// Your new address, to which a confirmation link is mailed
+    /// Your new address, to which a confirmation link is mailed unless your invite came through it
     #[arg(group = "change")]
     address: Option<String>,
     /// Confirm the new address with the mailed link, from a prompt or stdin

@@ -1,4 +1,4 @@
-//! `admin reset-password`: creates or revokes a password reset link.
+//! `admin reset-password`: creates, mails or revokes a password reset link.
 
 use clap::Args;
 use serde_json::json;
@@ -8,14 +8,30 @@ use crate::{ClientError, app::App, args::Name, output::visible_line};
 #[derive(Args, Debug)]
 pub(crate) struct ResetArgs {
     user: Name,
+    /// Mail the link to the user's confirmed address, which admins may do too
+    #[arg(long, conflicts_with = "revoke")]
+    mail: bool,
     /// Revoke the user's unused link instead
     #[arg(long)]
     revoke: bool,
 }
 
 pub(super) async fn run(app: &App, args: ResetArgs) -> Result<(), ClientError> {
-    let ResetArgs { user: Name(user), revoke } = args;
-    if revoke { revoke_link(app, &user).await } else { create_link(app, &user).await }
+    let ResetArgs { user: Name(user), mail, revoke } = args;
+    if revoke {
+        revoke_link(app, &user).await
+    } else if mail {
+        mail_link(app, &user).await
+    } else {
+        create_link(app, &user).await
+    }
+}
+
+async fn mail_link(app: &App, user: &str) -> Result<(), ClientError> {
+    app.client()?.mail_reset(user).await?;
+    let text =
+        format!("queued a mail with a password-reset link to the confirmed address of {user}");
+    app.output.done(&json!({"user": user, "mailed": true}), &text)
 }
 
 async fn create_link(app: &App, user: &str) -> Result<(), ClientError> {
