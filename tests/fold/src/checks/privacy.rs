@@ -77,11 +77,13 @@ fn is_suspended(state: &State, id: AccountId) -> bool {
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other command may let anybody in")]
 impl Privacy {
-    /// Forgets what the rise of the level after this index cannot repair. The links stay, because it must revoke them.
+    /// Forgets what the rise of the level after this index cannot repair. It must revoke the other links.
     pub(crate) fn begin_safe_defaults(&mut self, index: u64) {
         let unrecorded_upto = self.unrecorded_upto.max(index.saturating_sub(NOTICES_MAX as u64));
         self.removed.retain(|_, removal| *removal > unrecorded_upto);
+        // The state cannot tell the addresses that invites have confirmed from others, nor the links sent to them.
         self.mailboxes.clear();
+        self.reset_links.retain(|_, (_, kind)| *kind != Breach::MAILED_INVITE);
         self.impostors.clear();
     }
 
