@@ -9,9 +9,9 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
-    thread,
+    thread::{self, JoinHandle},
 };
 
 use jiff::{SignedDuration, Timestamp, fmt::rfc2822::DateTimePrinter};
@@ -59,6 +59,7 @@ pub struct S3 {
     /// The address on which it listens.
     pub address: SocketAddr,
     shared: Arc<Shared>,
+    acceptor: Option<JoinHandle<()>>,
 }
 
 struct Shared {
@@ -66,6 +67,7 @@ struct Shared {
     page_keys: usize,
     fault: Mutex<Fault>,
     received_bytes: AtomicU64,
+    is_stopped: AtomicBool,
 }
 
 impl S3 {
@@ -78,7 +80,7 @@ impl S3 {
         Self::start_at("127.0.0.1:0", page_keys)
     }
 
-    /// Like [`Self::start`], at this address. A process can use it once, because the listener outlives the server.
+    /// Like [`Self::start`], at this address.
     ///
     /// # Panics
     /// When it cannot listen, or there is no directory for it.
@@ -87,16 +89,23 @@ impl S3 {
         let listener = TcpListener::bind(address).expect("a port");
         let (dir, fault) =
             (tempfile::tempdir().expect("a directory"), Mutex::<Fault>::new(Arc::new(|_| None)));
-        let shared = Arc::new(Shared { dir, page_keys, fault, received_bytes: AtomicU64::new(0) });
-        let (address, weak) = (listener.local_addr().expect("an address"), Arc::downgrade(&shared));
-        thread::spawn(move || {
-            for (stream, shared) in
-                listener.incoming().flatten().map_while(|it| Some((it, weak.upgrade()?)))
+        let shared = Arc::new(Shared {
+            dir,
+            page_keys,
+            fault,
+            received_bytes: AtomicU64::new(0),
+            is_stopped: AtomicBool::new(false),
+        });
+        let (address, own) = (listener.local_addr().expect("an address"), Arc::clone(&shared));
+        let acceptor = thread::spawn(move || {
+            for stream in
+                listener.incoming().flatten().take_while(|_| !own.is_stopped.load(Relaxed))
             {
+                let shared = Arc::clone(&own);
                 thread::spawn(move || shared.serve(&stream));
             }
         });
-        Self { address, shared }
+        Self { address, shared, acceptor: Some(acceptor) }
     }
 
     /// The URL of a prefix.
@@ -144,6 +153,11 @@ impl S3 {
 
 impl Drop for S3 {
     fn drop(&mut self) {
+        // A connection wakes the acceptor, which then frees the address.
+        self.shared.is_stopped.store(true, Relaxed);
+        if TcpStream::connect(self.address).is_ok() {
+            drop(self.acceptor.take().map(JoinHandle::join));
+        }
         // The thread of an open connection would keep the directory.
         drop(fs::remove_dir_all(self.dir()));
     }
