@@ -58,6 +58,8 @@ export class Api {
    */
   constructor(nodes, clock, ids) {
     this.nodes = nodes;
+    /** The reason why `resume` found no session. @type {ApiError | null} */
+    this.resumeRefusal = null;
     this.clock = clock;
     this.ids = ids;
     /** @type {string | null} */
@@ -204,6 +206,7 @@ export class Api {
    */
   async resume() {
     const refusal = await this.fromCookie();
+    this.resumeRefusal = refusal;
     if (refusal === null) return true;
     // The page's own node takes it for another's: a proxy between them is at fault, and may be mended.
     if (refusal.code === 'foreign_origin') throw refusal;

@@ -302,7 +302,7 @@ export class App {
 
   ended(refusal) {
     if (this.screen !== 'main' && this.screen !== 'enroll') return;
-    const why = refusal.code === 'session_taken' ? reason(refusal) : t('session.ended');
+    const why = ['session_taken', 'session_ended'].includes(refusal.code) ? reason(refusal) : t('session.ended');
     this.leave(this.parting ?? this.guests.endNotice ?? t('session.again', { why }));
   }
 
@@ -571,7 +571,7 @@ export class App {
 
   async quit(label) {
     await this.marks.hurry();
-    const departure = await this.api.post(`/v1/channels/${label.slice(1)}/leave?report=true`);
+    const departure = await this.api.post(`/v1/channels/${label.slice(1)}/leave`, { report: true });
     dropMessages(this.store.setMember(label, false));
     this.channels.delete(label);
     if (this.route.label === label) this.go(null);

@@ -13,6 +13,8 @@ const SETUP_RETRY_MS = 3_000;
 
 /** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, ldap?: {label: string}, email?: boolean, invitation?: {team: string | null, inviter: string, guest?: boolean, until?: string}}} Setup */
 
+/** A reset by another person. @typedef {{kind: string, by: string, time: string}} Reset */
+
 /**
  * The response of `GET /v1/me/security`.
  * @typedef {object} Security
@@ -23,6 +25,7 @@ const SETUP_RETRY_MS = 3_000;
  * @property {boolean} totp
  * @property {number} recovery_codes_left
  * @property {boolean} second_factor_required
+ * @property {Reset[]} [resets]
  */
 
 /** The outcome of a trip to the provider. @typedef {{action: string, values?: Record<string, any>, error: any}} Outcome */

@@ -4,13 +4,13 @@ import { nextClockChange, utcOffset } from './clock_change.js';
 import { hasGuestLevel } from './levels.js';
 import { language } from './words.js';
 
-/** The response of `GET /v1/me/email`. @typedef {{email?: string, directory_email?: string, unconfirmed?: string, notifications?: boolean}} Status */
+/** The response of `GET /v1/me/email`. @typedef {{email?: string, directory_email?: string, unconfirmed?: string, invited?: boolean, notifications?: boolean}} Status */
 
 export class Email {
   /** @param {import('./app.js').App} app */
   constructor(app) {
     this.app = app;
-    /** Null until the account settings are opened. @type {Status | null} */
+    /** Null until it is loaded. @type {Status | null} */
     this.status = null;
     /** Counts loads. Only the latest is used. */
     this.version = 0;
@@ -21,7 +21,8 @@ export class Email {
     return this.app.auth.setup?.email === true && hasGuestLevel(this.app);
   }
 
-  async load() {
+  /** @param {boolean} [isQuiet] whether to ignore a failure */
+  async load(isQuiet = false) {
     const { app } = this;
     const version = (this.version += 1);
     try {
@@ -29,7 +30,7 @@ export class Email {
       if (version === this.version) this.status = status;
       app.tell();
     } catch (error) {
-      app.toast(error);
+      if (!isQuiet) app.toast(error);
     }
   }
 

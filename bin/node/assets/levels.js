@@ -27,6 +27,8 @@ const LEVEL_17 = 17;
  * as unread.
  */
 const LEVEL_18 = 18;
+/** Only owners receive password-reset links, and people see who has reset their password. */
+const LEVEL_19 = 19;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -96,4 +98,9 @@ export function hasLevel17(app) {
 /** @param {import('./app.js').App} app */
 export function hasLevel18(app) {
   return (app.pulse.cluster?.level ?? 0) >= LEVEL_18;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasLevel19(app) {
+  return (app.pulse.cluster?.level ?? 0) >= LEVEL_19;
 }

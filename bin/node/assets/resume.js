@@ -23,7 +23,7 @@ export async function resumeSession(app) {
     try {
       // A reset link is for somebody who has forgotten their password, so no session is resumed.
       if (app.ticket?.kind !== 'reset' && (await app.api.resume())) await app.auth.resume();
-      else app.leave('');
+      else app.leave(resetNotice(app.api.resumeRefusal));
       return;
     } catch (error) {
       const unsent = await countUnsent();
@@ -37,6 +37,11 @@ export async function resumeSession(app) {
       if (session !== app.api.session) return;
     }
   }
+}
+
+/** An expired session needs no explanation, but one that another person has ended does. @param {ApiError | null} refusal */
+function resetNotice(refusal) {
+  return refusal?.code === 'session_ended' && refusal.message.includes('@') ? reason(refusal) : '';
 }
 
 /**

@@ -3,7 +3,7 @@
 
 import { dropIfReplaced } from './deletion.js';
 import { onChannel } from './directory.js';
-import { hasImportLevel } from './levels.js';
+import { hasImportLevel, hasLevel19 } from './levels.js';
 import { loadPages } from './pagination.js';
 import { followOwnName } from './usernames.js';
 
@@ -26,6 +26,8 @@ export class Team {
     this.given_name = undefined;
     /** The URL pattern for calls, or empty. */
     this.call_url = '';
+    /** Counts the changes of the user's own account. */
+    this.own_version = 0;
   }
 
   get name() {
@@ -53,6 +55,11 @@ export class Team {
   /** May one suspend this account, or help it to a new password? */
   mayHelp(user) {
     return this.is_mine && !user.deleted && user.name !== this.app.store.me?.name && (this.role === 'owner' || !isAdmin(user.role));
+  }
+
+  /** Whether the signed-in user receives password-reset links. An admin can only have them mailed. */
+  get receivesResetLinks() {
+    return this.role === 'owner' || !hasLevel19(this.app);
   }
 
   /** Whether the signed-in user can create a claim link for this account. */
@@ -161,6 +168,11 @@ export class Team {
     return this.app.api.post(`/v1/admin/users/${name}/reset`);
   }
 
+  /** Mails such a link to the user's confirmed address. @param {string} name */
+  mailReset(name) {
+    return this.app.api.call('POST', `/v1/admin/users/${name}/reset/email`);
+  }
+
   audit(before) {
     return this.app.get(`/v1/admin/audit?limit=50${before ? `&before=${before}` : ''}`);
   }
@@ -201,7 +213,7 @@ export class Team {
   }
 
   async putOut(label, user) {
-    const departure = await this.app.api.call('DELETE', `/v1/channels/${label.slice(1)}/members/${user}?report=true`);
+    const departure = await this.app.api.call('DELETE', `/v1/channels/${label.slice(1)}/members/${user}`, { report: true });
     return departure?.invites_changed ?? 0;
   }
 

@@ -10,6 +10,7 @@ export function applyTeamFrame(app, frame) {
   if (frame.type === 'channel') onChannel(app, frame.channel);
   if (frame.type === 'channel_deleted') onChannelDeleted(app, frame);
   if (frame.type === 'person') onPerson(app, frame.person);
+  if (frame.type === 'person' && frame.person.name === app.store.me?.name) app.team.own_version += 1;
   if (frame.settled !== undefined) onDigest(app, frame);
   if (frame.type === 'team') app.team.given_name = frame.name;
   if (frame.type === 'team') app.team.call_url = frame.call_url ?? '';

@@ -35,6 +35,32 @@ export async function play(stage) {
   for (const { page } of [ben, phone]) await page.goto("about:blank");
   await removesAddress(await resetsPassword(stage, mailbox));
   await mailsClaimLink(stage, ann, owner, mailbox);
+  await adminMailsReset(stage, ann, owner, mailbox);
+}
+
+/** A newcomer enters the address of her invite, and only then can an admin have a reset link mailed to her. */
+async function adminMailsReset(stage, ann, owner, mailbox) {
+  const [address, { password }] = ["eva@example.org", stage.director];
+  await ann.page.goto("about:blank");
+  await owner.must("POST", "/v1/admin/invites/email", { to: address });
+  const { node, hash } = await mailbox.link(address, "#invite=");
+  const eva = await stage.person(node, { hash });
+  await eva.signUp("eva", password);
+  await eva.at("address-accept").waitFor();
+  await inspect(eva, "email-offer");
+  await eva.at("address-accept").click();
+  await eva.at("email-address").filter({ visible: true }).fill(address);
+  await eva.at("confirm-password").filter({ visible: true }).fill(password);
+  await eva.at("email-set-submit").click();
+  await eva.at("address-offer").waitFor({ state: "hidden" });
+
+  await owner.must("PATCH", "/v1/admin/users/hidden", { role: "admin" });
+  const admin = await stage.person(1);
+  await admin.signIn("hidden", password);
+  await admin.at("open-team").click();
+  await admin.page.locator('[data-testid="person"][data-user="eva"]').getByTestId("reset-password").click();
+  await admin.confirm();
+  assert.match((await mailbox.link(address, "#reset=")).text, /^@hidden has requested/);
 }
 
 async function storesPreferences(ben, api) {

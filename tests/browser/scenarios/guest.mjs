@@ -113,6 +113,11 @@ async function join(stage, { node, hash }) {
   await gina.say("thanks for having me");
   await gina.seesSent("thanks for having me");
   await inspect(gina, "guest-channel");
+  await gina.at("address-accept").click();
+  await gina.at("email-address").filter({ visible: true }).fill(ADDRESS);
+  await gina.at("confirm-password").filter({ visible: true }).fill(stage.director.password);
+  await gina.at("email-set-submit").click();
+  await gina.at("address-offer").waitFor({ state: "hidden" });
   return gina;
 }
 

@@ -34,7 +34,7 @@ export async function play(stage) {
   await suspends(stage, ben, cleo);
   await director.start(leader);
   await looksAfter(ann, ben, cleo);
-  await forgets(stage, ben, cleo);
+  await forgets(stage, ann, ben, cleo);
   await revokes(stage, ann, link);
 }
 
@@ -195,18 +195,28 @@ async function looksAfter(ann, ben, cleo) {
   assert.ok(!(await ben.at("composer").isVisible()), "nobody writes there");
 }
 
-/** Somebody has forgotten the password: a link from an admin sets another. */
-async function forgets(stage, ben, cleo) {
+/** Somebody has forgotten the password: a link from an owner sets another, and she learns whose it was. */
+async function forgets(stage, ann, ben, cleo) {
   await ben.at("open-team").click();
-  await person(ben, "cleo").getByTestId("reset-password").click();
-  await ben.confirm();
-  const link = await eventually("there is a link", () => ben.at("link").inputValue());
-  await ben.page.keyboard.press("Escape");
+  await person(ben, "cleo").getByTestId("suspend").waitFor();
+  assert.ok(await person(ben, "cleo").getByTestId("reset-password").isHidden(), "without e-mail, an admin resets nothing");
+  await ann.at("open-team").click();
+  await ann.at("team-people").click();
+  await person(ann, "cleo").getByTestId("reset-password").click();
+  await ann.confirm();
+  const link = await eventually("there is a link", () => ann.at("link").inputValue());
+  await ann.page.keyboard.press("Escape");
   const screen = await stage.person(3, { hash: new URL(link).hash });
   await screen.at("sign-password").fill("quite another horse");
   await screen.at("sign-reset").click();
   await screen.isIn("cleo");
-  await cleo.at("sign-form").waitFor();
+  await screen.at("reset-notice").getByText("with a link from @ann").waitFor();
+  await isFit(screen, "the notice of a reset");
+  await screen.at("reset-seen").click();
+  await screen.at("reset-notice").waitFor({ state: "hidden" });
+  await cleo.at("sign-notice").getByText("with a link from @ann").waitFor();
+  await cleo.page.reload();
+  await cleo.at("sign-notice").getByText("with a link from @ann").waitFor();
 }
 
 /** A link that is revoked lets nobody in; all of it is in the log. */

@@ -32,8 +32,10 @@ export function openResetRequest(app) {
 export function setAddress(app) {
   const address = addressInput({ autocomplete: 'email', value: app.email.status?.unconfirmed });
   const reauthentication = new Reauthentication(app, 'email-set', { save: () => ({ email: address.value }), restore: ({ email }) => (address.value = email) });
-  const content = [field(t('email.address'), address, t('email.set.text')), reauthentication.element];
-  const form = { name: 'email-set', title: t('email.address'), action: t('email.set.act'), content, reauthentication };
+  // The invite's address is not filled in, because an admin may have mailed it to themselves.
+  const isInvited = app.email.status?.invited === true;
+  const content = [field(t('email.address'), address, t(isInvited ? 'email.invited.text' : 'email.set.text')), reauthentication.element];
+  const form = { name: 'email-set', title: t('email.address'), action: t(isInvited ? 'email.add' : 'email.set.act'), content, reauthentication };
   return askInDialog(app, form, () => app.email.change('PUT', { email: address.value.trim(), password: reauthentication.password }));
 }
 

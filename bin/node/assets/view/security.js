@@ -3,6 +3,7 @@
 import { h, say, set, show } from '../dom.js';
 import { hasSignInLevel } from '../levels.js';
 import { t } from '../words.js';
+import { showResets } from './account_notices.js';
 import { openDeleteAccount } from './delete_account.js';
 import { tellError } from './dialogs.js';
 import { DirectoryFields } from './directory_fields.js';
@@ -46,8 +47,9 @@ export class SecurityPanel {
     this.codes = row('recovery-status', t('totp.codes'), opener('totp-codes', t('totp.codes.replace')));
     this.sso = row('sso-status', t('sso.title'), this.link, this.unlink);
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'security-error' });
+    this.resets = h('div', { class: 'muted', 'data-testid': 'security-resets' });
     const rows = h('ul', { class: 'integration-rows' }, this.totp.element, this.codes.element, this.sso.element);
-    this.element = h('div', { class: 'panel security', 'data-testid': 'security', hidden: true }, h('h2', {}, t('security.title')), rows, this.error);
+    this.element = h('div', { class: 'panel security', 'data-testid': 'security', hidden: true }, h('h2', {}, t('security.title')), rows, this.resets, this.error);
   }
 
   /** Makes the next update reload. */
@@ -61,6 +63,7 @@ export class SecurityPanel {
     const { security, provider } = app.auth;
     if (hasSignInLevel(app) && !this.isLoaded) this.load();
     show(this.element, security !== null);
+    showResets(this.resets, security?.resets ?? []);
     if (!security) return;
     const { totp, sso_linked, recovery_codes_left, second_factor_required } = security;
     say(this.totp.status, t(!totp ? 'totp.is_off' : second_factor_required ? 'totp.is_required' : 'totp.is_on'));

@@ -165,7 +165,7 @@ class People {
       end: h('button', { type: 'button', 'data-testid': 'set-guest-end' }, t('guest.end')),
       role: h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }), onchange: ({ target }) => this.give(name, target) }),
       badge: h('small', { class: 'badge' }),
-      reset: h('button', { type: 'button', 'data-testid': 'reset-password', onclick: () => this.reset(name) }, t('team.reset')),
+      reset: h('button', { type: 'button', 'data-testid': 'reset-password', onclick: () => (app.team.receivesResetLinks ? this.reset(name) : this.mailReset(name)) }, t('team.reset')),
       claim: h('button', { type: 'button', 'data-testid': 'claim-link', onclick: () => openClaimLink(app, name) }, t('claim.link')),
       totp: h('button', { type: 'button', 'data-testid': 'remove-totp', title: t('totp.remove.label'), onclick: () => this.act(async () => removeTwoFactor(app, name)) }, t('totp.remove')),
       suspend: h('button', { type: 'button', 'data-testid': 'suspend' }),
@@ -206,7 +206,7 @@ class People {
     show(parts.badge, !team.maySetRole(item) && item.role !== 'member');
     const has_sign_in = !is_suspended && !item.bot && !item.unclaimed;
     show(parts.claim, team.mayIssueClaimLink(item));
-    show(parts.reset, may_help && has_sign_in);
+    show(parts.reset, may_help && has_sign_in && (team.receivesResetLinks || this.has_email));
     show(parts.totp, may_help && has_sign_in && hasSignInLevel(this.app) && (item.second_factor === true || !hasProfileLevel(this.app)));
     show(parts.suspend, may_help);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
@@ -239,6 +239,13 @@ class People {
   async suspend(name, suspended, isBot) {
     const ask = { title: t('team.suspend.ask', { name }), text: t(isBot ? 'bot.suspend.text' : 'team.suspend.text'), act: t('team.suspend') };
     if (!suspended || (await confirm(ask))) await this.act(() => this.app.team.change(name, { suspended }));
+  }
+
+  /** @param {string} name */
+  async mailReset(name) {
+    const { app } = this;
+    const ask = { title: t('team.reset.ask', { name }), text: t('reset.mail.text'), act: t('email.reset.act') };
+    if (await confirm(ask)) await app.team.mailReset(name).then(() => app.toast(t('reset.mail.done', { name })), (error) => app.toast(error));
   }
 
   /** A link for somebody who forgot the password, to be handed over by whoever asked for it. */

@@ -52,7 +52,7 @@ export const GUESTS = {
   'email.notifications.text': 'Für ungelesene Erwähnungen und Direktnachrichten. Höchstens eine E-Mail pro Stunde.',
   'email.notifications.none': 'Füge zuerst im Profil eine E-Mail-Adresse hinzu und bestätige sie.',
   'email.language': 'Gilt für diesen Browser und für deine E-Mails.',
-  'email.reset.text': 'Gib die E-Mail-Adresse deines Kontos ein. Falls es keine hat, bitte einen Admin um einen Link zum Zurücksetzen.',
+  'email.reset.text': 'Gib die E-Mail-Adresse deines Kontos ein. Falls es keine hat, bitte einen Eigentümer um einen Link zum Zurücksetzen.',
   'email.reset.act': 'Link senden',
   'email.reset.done': 'Wenn {email} zu einem Konto gehört, ist ein Link unterwegs. Er ist 24 Stunden gültig. Konten mit Single Sign-on erhalten keinen Link.',
   'email.check': 'Sieh in deinem Posteingang nach',

@@ -52,7 +52,7 @@ export const GUESTS = {
   'email.notifications.text': 'For mentions and direct messages that you have not read. At most one e-mail an hour.',
   'email.notifications.none': 'Add and confirm an e-mail address in your profile first.',
   'email.language': 'Applies to this browser and to the e-mails that you get.',
-  'email.reset.text': 'Enter the e-mail address of your account. If it has none, ask an admin for a password-reset link.',
+  'email.reset.text': 'Enter the e-mail address of your account. If it has none, ask an owner for a password-reset link.',
   'email.reset.act': 'Send reset link',
   'email.reset.done': 'If {email} belongs to an account, a link is on its way. It expires in 24 hours. Accounts that use single sign-on get no link.',
   'email.check': 'Check your inbox',
