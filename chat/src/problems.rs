@@ -21,7 +21,7 @@ pub struct Problem {
 const NOT_LINKED: Problem = Problem {
     code: "not_linked",
     message: "passwords are off, and the account is not linked to the provider",
-    hint: "send a password-reset link, with which the person can choose single sign-on",
+    hint: "an owner can send a password-reset link, with which the person can choose single sign-on",
 };
 const GUEST_NEEDS_UPGRADE: Problem = Problem {
     code: "guest_needs_upgrade",

@@ -461,7 +461,7 @@ rejections! {
         "sign in with your password and link it in your account settings, or ask an admin for an invite";
     IdentityTaken: Conflict, "identity_taken",
         "this identity is linked to another account",
-        "ask an admin to suspend that account, and then to issue a new link";
+        "ask an owner to suspend that account, and then to issue a new link";
     IdentityMismatch: Forbidden, "identity_mismatch",
         "this identity is not linked to your account",
         "sign in at the provider as yourself";
