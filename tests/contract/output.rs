@@ -123,6 +123,8 @@ impl Recorder {
 
     fn run_messaging(&mut self, invite: &str) {
         self.record("alice", "chatctl register", &["register", "alice", "--invite", invite]);
+        // Otherwise the retention periods would still be pending, and missing from the output.
+        self.run("alice", "admin settings", &["--undo-within", "0"]);
         self.record("bob", "chatctl register", &["register", "bob"]);
         self.record(
             "alice",
