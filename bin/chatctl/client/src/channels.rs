@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Client, ClientError, Page, PendingAction, Person, User,
-    client::call::{Call, IdempotencyKey},
+    Client, ClientError, Page, PendingAction, Person, User, client::call::IdempotencyKey,
     pagination::page_query,
 };
 
@@ -138,9 +137,8 @@ impl Client {
     }
 
     async fn depart(&self, method: Method, path: Vec<&str>) -> Result<Departure, ClientError> {
-        let (query, key) = (vec![("report", "true".to_owned())], IdempotencyKey::Fresh);
-        let call = Call { method, path, query, body: None, key, anonymous: false };
-        let response = self.call(&call).await?;
+        let body = Some(json!({"report": true}));
+        let response = self.write(method, path, body, IdempotencyKey::Fresh).await?;
         // A node of 0.8.0 sends no report.
         if response.body.is_empty() { Ok(Departure::default()) } else { response.json() }
     }

@@ -10,6 +10,7 @@ mod coalescing;
 mod confirm_time;
 mod conformance;
 mod cursor;
+mod departures;
 mod downloads;
 mod edit_delete;
 mod email;

@@ -13,7 +13,7 @@ use super::undo::PendingAction;
 use crate::schema;
 use crate::{
     error::ApiError,
-    request::{Key, Params, Segment, Segments},
+    request::{Key, OptionalBody, Segment, Segments},
 };
 
 super::table! {
@@ -23,7 +23,8 @@ super::table! {
     /// undo period.
     post "/v1/channels/{name}/leave" => leave [guest] {
         tag = "channel",
-        params(("name" = schema::Name, Path), ReportQuery),
+        params(("name" = schema::Name, Path)),
+        request_body = ReportRequest,
         responses(
             (status = 200, description = "You left the channel, and asked for a report", body = Departure),
             (status = 204, description = "You left the channel"),
@@ -35,7 +36,8 @@ super::table! {
     /// Removing another person from a private channel also takes that channel off all existing invites.
     delete "/v1/channels/{name}/members/{user}" => remove_member {
         tag = "channel",
-        params(("name" = schema::Name, Path), ("user" = schema::Name, Path), ReportQuery),
+        params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
+        request_body = ReportRequest,
         responses(
             (status = 200, description = "The user is no longer a member, and you asked for a report", body = Departure),
             (status = 204, description = "The user is no longer a member"),
@@ -48,9 +50,9 @@ async fn leave(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Params(query): Params<ReportQuery>,
+    OptionalBody(request): OptionalBody<ReportRequest>,
 ) -> Result<Response, ApiError> {
-    Ok(query.respond(call.leave(caller, key.id, &name).await?))
+    Ok(request.respond(call.leave(caller, key.id, &name).await?))
 }
 
 async fn remove_member(
@@ -58,23 +60,22 @@ async fn remove_member(
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
-    Params(query): Params<ReportQuery>,
+    OptionalBody(request): OptionalBody<ReportRequest>,
 ) -> Result<Response, ApiError> {
-    Ok(query.respond(call.remove_member(caller, key.id, &name, &user).await?))
+    Ok(request.respond(call.remove_member(caller, key.id, &name, &user).await?))
 }
 
-/// The query of a request that ends a membership.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::IntoParams))]
+/// The optional body of a request that ends a membership.
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(test, into_params(parameter_in = Query))]
-pub(crate) struct ReportQuery {
+pub(crate) struct ReportRequest {
     /// Respond with 200 and the other effects of the request.
     #[serde(default)]
     report: bool,
 }
 
-impl ReportQuery {
+impl ReportRequest {
     fn respond(&self, departure: service::Departure) -> Response {
         if !self.report {
             return StatusCode::NO_CONTENT.into_response();

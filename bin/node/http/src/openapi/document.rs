@@ -42,7 +42,9 @@ const HEADERS: [(&str, &str); 9] = [
 ];
 
 /// The routes that take an [`OptionalBody`](crate::request::OptionalBody).
-const OPTIONAL_BODIES: [(&str, &str); 5] = [
+const OPTIONAL_BODIES: [(&str, &str); 7] = [
+    ("post", "/v1/channels/{name}/leave"),
+    ("delete", "/v1/channels/{name}/members/{user}"),
     ("post", "/v1/admin/cluster/confirm-time"),
     ("post", "/v1/admin/cluster/drop-secrets"),
     ("delete", "/v1/admin/cluster/nodes/{node}"),

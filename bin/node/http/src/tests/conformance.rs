@@ -237,7 +237,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "link_previews" => json!("off"),
         "registration" => json!("open"),
         "erase_within" | "undo_within" => json!(3600),
-        "auto_shrink" => json!(true),
+        "auto_shrink" | "report" => json!(true),
         "dead_after_ms" | "solo_after_ms" => json!(700),
         "min_copies" => json!(1),
         "file_bytes" | "all_bytes" => json!(1 << 20),

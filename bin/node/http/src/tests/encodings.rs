@@ -53,6 +53,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("DropSecrets", vec![("keep", json!(null))]),
         ("SetOffsite", vec![("revision", json!(0)), ("setting", json!(null))]),
         ("ShownChannel", vec![("id", json!("1"))]),
+        ("ReportRequest", vec![("report", json!(true))]),
         ("SetAddress", vec![("peer", json!("b:1"))]),
         ("Transfer", vec![("to", json!(2))]),
         (
