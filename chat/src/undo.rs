@@ -299,12 +299,16 @@ impl State {
         id: u64,
         name: Option<&str>,
     ) -> ExecResult {
-        let action = self.visible_pending(by, id)?.action;
+        let Pending { action, by: requester, .. } = self.visible_pending(by, id)?;
         self.check_may_undo(by, action.subject())?;
         // Admins do not learn of an abandoned channel, and a member must not be able to flood the audit log.
         let is_audited = !self.is_last_leaver(by, action.subject());
         if let Delayed::DeleteChannel { channel, private, is_default } = action {
-            self.restore_channel(channel, name, private, is_default)?;
+            // Otherwise a member could remove the others, delete their own account, and leave nothing to undo. An owner
+            // could have exported the channel anyway.
+            let needs_heir = self.is_abandoned(action.subject()) && self.is_deleted(requester);
+            let heir = needs_heir.then_some((entry, by));
+            self.restore_channel(channel, name, (private, is_default), heir)?;
         } else if name.is_some() {
             return Err(Rejection::NameInvalid);
         }
@@ -313,6 +317,20 @@ impl State {
             self.audit_ending(entry, by, action.subject(), false);
         }
         Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+    }
+
+    /// Withdraws the selected changes of settings that an account has requested, because a thief may have held it.
+    /// Deleted channels need a decision about their names and members, so they stay pending.
+    pub(crate) fn withdraw_changes_by(
+        &mut self,
+        account: AccountId,
+        select: impl Fn(&Self, Subject) -> bool,
+    ) {
+        let own = self.undo.pending.iter().filter(|(_, it)| it.by == account).map(|(it, _)| *it);
+        let changes = own.filter(|it| !matches!(it, Subject::Channel(_)) && select(self, *it));
+        for subject in changes.filter(|_| self.has_safe_defaults()).collect::<Vec<_>>() {
+            self.undo.withdraw(subject);
+        }
     }
 
     /// Ends the period of an action early. Nodes propose this only while writes are refused for lack of space.

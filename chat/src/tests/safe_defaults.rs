@@ -10,16 +10,16 @@ use super::{
     api_tokens::{with_token, works},
     bots::{alert, with_bot},
     files::{attach, upload_file},
-    kit::{World, create, join},
-    team::{create_private, invite, register_by, remove_member, set_role, suspend},
+    kit::{PHC, World, create, join},
+    team::{create_private, invite, open_reset, register_by, remove_member, set_role, suspend},
     undo::{discard, ops_keeps, pending, rejection, request, undo, undo_within},
 };
 use crate::{
-    Action, Body, Change, CommandResponse, ConversationId, Event, Registration, Rejection,
-    RetentionPolicy, Role, TeamAction,
+    Action, Body, Change, CommandResponse, ConversationId, Event, Registration, Rejection, Reset,
+    RetentionPolicy, Role, Setting, SystemAction, TeamAction,
     guests::GuestTerms,
     limits::{DAY_US, GROUP_DMS_MAX, LEVEL_18, LEVEL_19, SECOND_US},
-    undo::{DELETED_CHANNELS_MAX, UNDO_WITHIN_US_DEFAULT},
+    undo::{DELETED_CHANNELS_MAX, Subject, UNDO_WITHIN_US_DEFAULT},
     uptime::Uptime,
 };
 
@@ -50,7 +50,7 @@ fn run_for(world: &mut World, span_us: u64) {
     for elapsed_us in [0, span_us] {
         world.clock_us += elapsed_us;
         let after = world.state.uptime().unwrap().index();
-        let action = crate::SystemAction::Uptime(Uptime { after, elapsed_us, confirms: None });
+        let action = SystemAction::Uptime(Uptime { after, elapsed_us, confirms: None });
         let id = world.request();
         world.apply(id, Body::System(action)).outcome.unwrap();
     }
@@ -104,10 +104,42 @@ fn a_lower_period_waits_once_the_team_has_a_message() {
 fn a_moderators_retention_deletes_nothing_for_a_week() {
     let (mut world, ops) = ops_at(LEVEL_19);
     must(&mut world, "mia", ops_keeps(RetentionPolicy::For { within_us: 5 * SECOND_US }));
+    assert!(!pending(&world, "max")[0].may_undo && pending(&world, "olga").is_empty());
     run_for(&mut world, 6 * DAY_US);
     assert_eq!(world.state.retention_us(ops), None);
     run_for(&mut world, 2 * DAY_US);
     assert_eq!(world.state.retention_us(ops), Some(5 * SECOND_US));
+}
+
+#[test]
+fn a_pending_change_is_withdrawn_when_its_author_loses_the_account_or_the_permission() {
+    type Loss = fn(&mut World, &str);
+    let losses: [(Loss, usize); 5] = [
+        (|world, user| _ = must(world, "olga", suspend(user, true)), 0),
+        (|world, user| _ = must(world, user, delete_account()), 0),
+        (reset_password, 0),
+        // An admin may still shorten a public channel's retention, but not the team's.
+        (|world, user| _ = must(world, "olga", set_role(user, Role::Admin)), 1),
+        (|world, _| _ = must(world, "olga", suspend("max", true)), 2),
+    ];
+    for (lose, left) in losses {
+        let mut world = new_team();
+        raise(&mut world.state, LEVEL_19);
+        must(&mut world, "mia", create("ops"));
+        let within_us = 5 * SECOND_US;
+        must(&mut world, "otto", ops_keeps(RetentionPolicy::For { within_us }));
+        must(&mut world, "otto", Action::Team(TeamAction::Set(Setting::KeepFor { within_us })));
+        lose(&mut world, "otto");
+        assert_eq!(pending(&world, "olga").len(), left);
+    }
+}
+
+fn reset_password(world: &mut World, user: &str) {
+    must(world, "olga", open_reset(user, [7; 32]));
+    let (id, token_hash) = (world.request(), world.token());
+    let reset =
+        Reset { account: world.id(user), link: [7; 32], password_hash: PHC.into(), token_hash };
+    world.apply(id, Body::Reset(reset)).outcome.unwrap();
 }
 
 #[test]
@@ -141,13 +173,19 @@ fn the_last_member_and_owners_can_undo_the_deletion_that_leaving_causes() {
 }
 
 #[test]
-fn the_last_channels_of_a_deleted_account_wait_for_the_period() {
+fn the_last_channels_of_a_deleted_account_wait_for_an_owner() {
     let (mut world, ops) = only_mia();
     must(&mut world, "mia", create_private("notes"));
     must(&mut world, "mia", delete_account());
     let waiting = pending(&world, "olga");
     assert!(waiting.len() == 2 && waiting[0].id != waiting[1].id);
-    assert!(waiting.iter().all(|it| !it.may_undo), "nobody could return");
+
+    let mut restored = world.clone();
+    let id = waiting.iter().find(|it| it.subject == Subject::Channel(ops)).unwrap().id;
+    must(&mut restored, "olga", undo(id));
+    assert_eq!(Vec::from_iter(restored.state.member_ids(ops)), [world.id("olga")]);
+    assert_sound(&restored);
+
     run_for(&mut world, 6 * DAY_US);
     assert!(world.state.conversations.contains_key(&ops) && world.state.files.len() == 1);
     run_for(&mut world, 2 * DAY_US);

@@ -105,7 +105,7 @@ impl State {
         }
     }
 
-    pub(super) fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
+    fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
         let from = self.undo.members.after(Bound::Included(&(id, AccountId::default())));
         from.take_while(move |((of, _), _)| *of == id).map(|((_, account), _)| *account)
     }
@@ -139,13 +139,13 @@ impl State {
         }
     }
 
-    /// Makes a deleted channel visible again, with those of its members who can return.
+    /// Makes a deleted channel visible again, with those of its members who can return. `heir` joins it in their place.
     pub(super) fn restore_channel(
         &mut self,
         id: ConversationId,
         new_name: Option<&str>,
-        private: bool,
-        is_default: bool,
+        (private, is_default): (bool, bool),
+        heir: Option<(Entry, AccountId)>,
     ) -> Result<(), Rejection> {
         let old_name = self.channel_at(id).ok_or(Rejection::NoSuchChannel)?.name.clone();
         let name = new_name.map_or_else(|| old_name.clone(), String::from);
@@ -162,7 +162,9 @@ impl State {
             self.check_channel_capacity(is_group)?;
         }
         let returning = self.returning_members(id, private);
-        if private && returning.is_empty() {
+        if let Some((_, heir)) = heir {
+            self.check_conversation_limit(heir)?;
+        } else if private && returning.is_empty() {
             return Err(Rejection::ChannelAbandoned);
         }
 
@@ -186,6 +188,9 @@ impl State {
             if returning.binary_search(&account).is_ok() {
                 self.restore_member(id, account, member, follows);
             }
+        }
+        if let Some((entry, heir)) = heir {
+            self.add_member(entry, heir, id);
         }
         self.hold_scheduled_to(id);
         Ok(())

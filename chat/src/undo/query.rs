@@ -79,7 +79,7 @@ impl State {
     }
 
     /// Whoever may make a change may also undo it, except that any owner may restore a private channel.
-    pub(super) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
+    pub(crate) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
         match subject {
             Subject::Channel(_) if self.has_role(by, Role::Owner) => Ok(()),
             Subject::Channel(_) if self.is_last_leaver(by, subject) && !self.is_guest(by) => Ok(()),
@@ -93,7 +93,7 @@ impl State {
         }
     }
 
-    fn is_abandoned(&self, subject: Subject) -> bool {
+    pub(super) fn is_abandoned(&self, subject: Subject) -> bool {
         matches!(subject, Subject::Channel(id) if self.undo.abandoned.contains_key(&id))
     }
 
@@ -112,8 +112,9 @@ impl State {
                 self.has_role(reader, Role::Admin) || self.undo.members.contains_key(&(id, reader))
             }
             subject @ Subject::ChannelRetention(id) => {
-                let is_public = !self.conversation_known(id).is_private_channel();
-                (is_public && self.is_member(reader, id))
+                let tells_members =
+                    self.has_safe_defaults() || !self.conversation_known(id).is_private_channel();
+                (tells_members && self.is_member(reader, id))
                     || self.check_may_undo(reader, subject).is_ok()
             }
             Subject::TeamRetention | Subject::FileRetention => true,
@@ -143,8 +144,6 @@ impl State {
             | Delayed::FileRetention { within_us }
             | Delayed::UndoPeriod { within_us } => (None, Some(within_us)),
         };
-        let has_nobody_left = matches!(action, Delayed::DeleteChannel { channel, private: true, .. }
-            if self.former_members(channel).next().is_none());
         PendingView {
             id,
             subject: action.subject(),
@@ -153,7 +152,7 @@ impl State {
             channel: channel.and_then(|id| Some(self.channel_at(id)?.name.clone())),
             within_us,
             is_abandoned: self.is_abandoned(action.subject()),
-            may_undo: !has_nobody_left && self.check_may_undo(reader, action.subject()).is_ok(),
+            may_undo: self.check_may_undo(reader, action.subject()).is_ok(),
         }
     }
 }

@@ -247,6 +247,7 @@ impl Model {
                 channel
                     .members
                     .extend(former.filter(|(id, _)| it.after.is_member(*id, conversation)));
+                self.join_unnamed(it.after, it.command.body().account().unwrap_or_default());
             }
             // A sign-in that changes an older account has taken its identity.
             (Some(Event::AccountChanged { account, .. }), None)

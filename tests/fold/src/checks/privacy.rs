@@ -247,6 +247,12 @@ impl Privacy {
                 self.admit_members(after, conversation);
                 self.removed.insert((conversation, OUTSIDER), after.applied());
             }
+            Some(Event::Channel { conversation, .. })
+                if is_owner(before, by)
+                    && private_joins(after, by).any(|id| id == conversation) =>
+            {
+                self.admit(conversation, by);
+            }
             // A sign-in suspends only the person's own spare account.
             _ if matches!(it.command.body(), Body::VerifiedSignIn(_)) => {}
             Some(Event::AccountChanged { account, .. } | Event::AccountRenamed { account, .. })

@@ -244,6 +244,7 @@ impl Readers {
             (Action::Team(TeamAction::Undo { id, .. }), _) => {
                 self.deleted.remove(id);
                 self.restorable.remove(id);
+                self.inherit(state, by);
             }
             (Action::Team(TeamAction::Discard { id, .. }), _) => {
                 self.restorable.remove(id);
@@ -253,6 +254,16 @@ impl Readers {
                 self.guests.remove(&account);
             }
             _ => {}
+        }
+    }
+
+    /// An owner joins a channel that they restore only if none of its people is left.
+    fn inherit(&mut self, state: &State, owner: AccountId) {
+        for join in state.invite_joins(owner, state.applied()) {
+            let Event::Member { conversation, .. } = join else { panic!("{join:?} is no join") };
+            let is_owner = state.account(owner).is_some_and(|it| it.role == Role::Owner);
+            assert!(is_owner && state.member_count(conversation) == 1, "an undo adds {join:?}");
+            self.members.insert((owner, conversation));
         }
     }
 
