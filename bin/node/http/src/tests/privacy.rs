@@ -66,6 +66,8 @@ struct Team {
     slack_arguments: Value,
     /// The indexes for point-in-time reads: while Bob and Hal are members, and just before the conversion.
     earlier: Vec<u64>,
+    /// The index of Hal's departure.
+    manager_left: String,
     converted: u64,
 }
 
@@ -163,10 +165,22 @@ impl Team {
         for user in ["bob", "hal"] {
             write(user, "POST /v1/channels/board/leave", Value::Null).await;
         }
+        let manager_left = node.service.applied_index().to_string();
         let last = node.send("cat", "#board", "plan for @all").await;
         earlier.push(node.service.applied_index());
         let ids = vec![root, reply, last, file, later];
-        Self { node, ids, bot, hook, invite, ticket, slack_arguments, earlier, converted: u64::MAX }
+        Self {
+            node,
+            ids,
+            bot,
+            hook,
+            invite,
+            ticket,
+            slack_arguments,
+            earlier,
+            manager_left,
+            converted: u64::MAX,
+        }
     }
 
     /// Makes the channel private, which changes nothing if it always was. Life then goes on in it.
@@ -299,7 +313,11 @@ impl Team {
     async fn listen(&self, seen: &mut Observations) {
         for (user, token) in self.non_members() {
             let (mut socket, _) = self.node.follow(token, Some("0")).await;
-            let frames = frames_so_far(&self.node, &mut socket, user).await;
+            let mut frames = frames_so_far(&self.node, &mut socket, user).await;
+            // Only a channel that is private by then loses the bot together with its manager.
+            frames.retain(|it| {
+                it["cursor"] != self.manager_left || (user != "robot" && it["user"] != "robot")
+            });
             let frames = frames.into_iter().map(|frame| format!("{user}: {}", normalized(frame)));
             seen.entry("frames".to_owned()).or_default().extend(frames);
             let notified = self.node.core.query(|state| {
