@@ -2,12 +2,15 @@
 //!
 //! All untrusted text is escaped, by [`visible`] or as JSON. A closed pipe is not an error.
 
+mod units;
+
 use std::io::{self, IsTerminal, Write};
 
 use comfy_table::{Table, presets};
 use jiff::{Timestamp, tz::TimeZone};
 use serde::Serialize;
 
+pub(crate) use self::units::{format_retention, format_seconds, format_size};
 use crate::{
     Attachment, ClientError, GuestAuthors, HiddenMessages, Message, Secret,
     args::{Format, Global, when},
@@ -264,37 +267,6 @@ fn attachments(files: &[Attachment]) -> String {
     files.iter().map(one).collect()
 }
 
-/// Formats a size in binary units with at most one decimal, such as "25 MB" or "1.5 KB", as the nodes do.
-pub(crate) fn format_size(bytes: u64) -> String {
-    let units = [(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")];
-    let Some((unit, name)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else {
-        return format!("{bytes} bytes");
-    };
-    match (bytes / unit, bytes % unit * 10 / unit) {
-        (whole, 0) => format!("{whole} {name}"),
-        (whole, tenths) => format!("{whole}.{tenths} {name}"),
-    }
-}
-
-/// Formats a period in words, such as "1 hour 30 minutes". "6m" would read like six months.
-pub(crate) fn format_seconds(seconds: u64) -> String {
-    let units = [
-        (seconds / 86_400, "day"),
-        (seconds / 3_600 % 24, "hour"),
-        (seconds / 60 % 60, "minute"),
-        (seconds % 60, "second"),
-    ];
-    let used = units.into_iter().filter(|(count, _)| *count > 0);
-    let words =
-        used.map(|(count, unit)| format!("{count} {unit}{}", if count == 1 { "" } else { "s" }));
-    words.reduce(|all, next| format!("{all} {next}")).unwrap_or_else(|| "0 seconds".to_owned())
-}
-
-/// Formats a retention period.
-pub(crate) fn format_retention(retention_s: Option<u64>) -> String {
-    retention_s.map_or_else(|| "forever".to_owned(), format_seconds)
-}
-
 /// Prints an error as JSON, before an [`Output`] exists.
 pub(crate) fn error_object(error: &ClientError) {
     drop(writeln!(io::stderr().lock(), "{}", error_json(error)));
@@ -540,12 +512,6 @@ mod tests {
         ]);
         let any = prop_oneof![hidden, any::<char>(), prop::char::range('a', 'z')];
         prop::collection::vec(any, 0..40).prop_map(String::from_iter)
-    }
-
-    #[test]
-    fn sizes_are_shown_in_the_units_of_the_web_client() {
-        let sizes = [1_023, 1_536, 25 << 20, (1 << 30) - 1, 10 << 30];
-        assert_eq!(sizes.map(format_size), ["1023 bytes", "1.5 KB", "25 MB", "1023.9 MB", "10 GB"]);
     }
 
     #[test]
