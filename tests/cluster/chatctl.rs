@@ -116,7 +116,7 @@ fn accounts(cli: &Profiles<'_>) {
 }
 
 fn settings(cli: &Profiles<'_>) {
-    let shown = "registration    open\nerase-within    24h\nretention       forever\nundo-within     0\nname            team\n\
+    let shown = "registration    open\nerase-within    1 day\nretention       forever\nundo-within     7 days\nname            team\n\
          push            off\npush-text       off\nrequire-2fa     off\npassword-login  on\nsso-signup      off\n\
          link-previews   off\nsnapshots       on\n";
     assert_eq!(cli.stdout("alice", &["admin", "settings"]), shown);

@@ -290,6 +290,7 @@ async fn admins_see_file_usage_and_set_file_limits() {
     let body = json!({"name": "owner", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     let owner = owner.json["token"].as_str().unwrap().to_owned();
+    node.write(&owner, "PATCH /v1/admin/settings", json!({"undo_within": 0})).await;
     let (ann, _) = general(&node).await;
     let (large, small) = (
         upload(&node, &ann, "a.png", bytes(3_000)).await,

@@ -266,6 +266,7 @@ impl Team {
         let (bob, cat) = (node.register("bob").await, node.register("cat").await);
         let write = async |token: &str, request: &str, body| node.write(token, request, body).await;
         let id = |json: Value| json["id"].as_str().unwrap().to_owned();
+        write(&ann, "PATCH /v1/admin/settings", json!({"undo_within": 0})).await;
         write(&ann, "PATCH /v1/admin/users/bob", json!({"role": "owner"})).await;
         let channel = json!({"name": CHANNEL, "topic": TOPIC, "private": is_private});
         write(&ann, "POST /v1/channels", channel).await;

@@ -11,8 +11,8 @@ use super::{
 /// A node whose owner has deleted `#general` during an undo period. Returns the owner's token and the action's path.
 async fn after_a_deletion() -> (Node, String, String) {
     let (node, olga) = start_with_owner().await;
-    node.send(&olga, "#general", "hello").await;
     node.write(&olga, "PATCH /v1/admin/settings", json!({"undo_within": 3_600})).await;
+    node.send(&olga, "#general", "hello").await;
     node.write(&olga, "DELETE /v1/channels/general", Value::Null).await;
     let path = format!("/v1/undo/{}", node.service.applied_index());
     (node, olga, path)
@@ -80,6 +80,7 @@ async fn a_full_disk_does_not_prevent_an_undo() {
 #[tokio::test]
 async fn a_period_protects_against_the_retention_in_the_same_request() {
     let (node, olga) = start_with_owner().await;
+    node.write(&olga, "PATCH /v1/admin/settings", json!({"undo_within": 0})).await;
     let change =
         async |body| node.call(Method::PATCH, "/v1/admin/settings", Some(&olga), Some(body)).await;
     assert_eq!(
@@ -90,4 +91,21 @@ async fn a_period_protects_against_the_retention_in_the_same_request() {
     let changed = change(json!({"undo_within": 60, "retention": 360})).await.json;
     assert_eq!((&changed["undo_within"], &changed["retention"]), (&json!(60), &Value::Null));
     assert_eq!(node.get("/v1/undo", &olga).await.json["items"][0]["period"], 360);
+}
+
+#[tokio::test]
+async fn an_incoming_webhook_refuses_posts_during_the_period_and_works_after_the_undo() {
+    let (node, olga) = start_with_owner().await;
+    let hook = json!({"channel": "general", "label": "CI"});
+    let hook = node.write(&olga, "POST /v1/hooks", hook).await;
+    let url = reqwest::Url::parse(hook["url"].as_str().unwrap()).unwrap();
+    let post = async || {
+        let request = node.request(Method::POST, url.path()).json(&json!({"text": "alert"}));
+        request.send().await.unwrap().text().await.unwrap()
+    };
+    node.write(&olga, "DELETE /v1/channels/general", Value::Null).await;
+    let undo = format!("POST /v1/undo/{}", node.service.applied_index());
+    assert_eq!(post().await, "channel_not_found");
+    node.write(&olga, &undo, json!({})).await;
+    assert_eq!(post().await, "ok");
 }

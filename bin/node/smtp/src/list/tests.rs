@@ -1,3 +1,5 @@
+//! Lists and tables of recipients, as people paste and export them.
+
 use super::*;
 use crate::{ADDRESS_BYTES_MAX, Address};
 

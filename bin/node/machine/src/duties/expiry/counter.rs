@@ -162,6 +162,7 @@ mod tests {
             let mut team = Team::new();
             run(&mut team, 0, trusted);
             let within_us = 30 * DAY_US;
+            team.act(ANN, Action::Team(TeamAction::Set(Setting::UndoWithin { within_us: 0 })));
             team.act(ANN, Action::Team(TeamAction::Set(Setting::KeepFor { within_us })));
             team.direct();
             let day = (1..100).find(|_| {
