@@ -500,8 +500,17 @@ async fn an_invite_list_mails_only_the_people_who_are_meant() {
     }
     let both = ["admin", "invite", "--email", "-", "--email", &list("j@,k@")];
     assert_eq!(team.run("owner", &both, list("Name,Email\nI,i@")).0, 0);
+    for (flags, name, report) in
+        [(&[][..], "l", "skipped line 2 (bot) deploy@"), (&["-o", "json"], "m", r#"{"skipped":{"#)]
+    {
+        let args = [&["admin", "invite", "--email", "-"], flags].concat();
+        let (code, stdout, stderr) =
+            team.run("owner", &args, list(&format!("Email,Status\ndeploy@,Bot\n{name}@,Active")));
+        assert_eq!((code, stdout.lines().count()), (0, 1), "{stdout}{stderr}");
+        assert!(stderr.contains(&list(report)) && stderr.contains("deploy"), "{stderr}");
+    }
     team.wait_until_sent().await;
-    let meant = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"];
+    let meant = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m"];
     for name in meant {
         assert_eq!(team.count(name).await, 1, "{name}");
     }

@@ -145,9 +145,9 @@ export class Team {
     return this.app.api.post('/v1/admin/invites', asked);
   }
 
-  /** Returns a result for each address. @param {{to: string, expires_in: number, channels: string[], guest?: boolean, until?: string}} asked */
+  /** Returns a result for each address, and the skipped rows. @param {{to: string, expires_in: number, channels: string[], guest?: boolean, until?: string}} asked */
   async inviteByEmail(asked) {
-    return (await this.app.api.post('/v1/admin/invites/email', asked)).items;
+    return this.app.api.post('/v1/admin/invites/email', asked);
   }
 
   async invites() {

@@ -91,11 +91,16 @@ async function invite(stage, admin, owner) {
   await admin.at("invite-result").filter({ hasText: ADDRESS }).getByText("Invited").waitFor();
   assert.equal(await admin.at("invite-to").inputValue(), "nobody@", "only the failed address is left");
   assert.equal(await admin.at("invite-result").count(), 2, "the manager and the deactivated person are left out");
+  assert.match(await admin.at("invite-skipped").innerText(), /former@customer\.example\s+Skipped: deactivated/);
   const row = dialog.locator('[data-testid="invitation"][data-delivery="sent"]');
   await row.getByTestId("guest-tag").waitFor();
   assert.match(await row.innerText(), /gina@customer\.example[^]*Guest access until/);
   await row.scrollIntoViewIfNeeded();
   await inspect(admin, "guest-invite-sent");
+  const viewport = admin.page.viewportSize();
+  await admin.page.setViewportSize({ width: 390, height: 780 });
+  assert.ok((await row.locator(".card-text").boundingBox()).width > 200, "an address fits on a phone");
+  await admin.page.setViewportSize(viewport);
   await admin.page.keyboard.press("Escape");
   await admin.open("#project");
   await admin.sees("welcome to the project");

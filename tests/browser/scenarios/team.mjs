@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 
+import { inspect } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
 
@@ -211,7 +212,9 @@ async function forgets(stage, ann, ben, cleo) {
   await screen.at("sign-reset").click();
   await screen.isIn("cleo");
   await screen.at("reset-notice").getByText("with a link from @ann").waitFor();
-  await isFit(screen, "the notice of a reset");
+  await screen.openSettings("security");
+  await screen.at("security-resets").getByRole("heading", { name: "Resets by other people" }).waitFor();
+  await inspect(screen, "reset-notice");
   await screen.at("reset-seen").click();
   await screen.at("reset-notice").waitFor({ state: "hidden" });
   await cleo.at("sign-notice").getByText("with a link from @ann").waitFor();
@@ -245,5 +248,5 @@ async function revokes(stage, ann, hash) {
   await late.at("sign-name").fill("late");
   await late.at("sign-password").fill(stage.director.password);
   await late.at("sign-up").click();
-  await late.at("sign-error").getByText("invalid or has already been used").waitFor();
+  await late.at("sign-error").getByText("invalid or has already been used. Ask whoever sent it for a new link").waitFor();
 }

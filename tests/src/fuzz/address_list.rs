@@ -1,6 +1,6 @@
 //! Fuzz target for pasted lists of e-mail addresses.
 
-use smtp::{ADDRESS_BYTES_MAX, Address, split_list};
+use smtp::{ADDRESS_BYTES_MAX, Address, List, split_list};
 
 use super::Target;
 
@@ -12,7 +12,7 @@ pub(super) const TARGET: Target = Target {
             "ann@example.org bob+chat@example.org",
             "\"Lee, Ann\" <ann@example.org>; mailto:bob@b\u{fc}cher.example\r\n'cat@example.org'",
             "Name;Email;Manager;Status\r\n\"Lee; Ann\";ann@example.org;cat@example.org;Member\r\n",
-            "Staff\n\nemail\tstatus\nann@example.org\tBot\nbob@example.org\t\n\u{1e}cat@example.org",
+            "Staff\n\nemail\tstatus\nann@example.org\tBot\nbob@example.org\t\n\u{1e}\ncat@example.org",
         ]
         .map(Vec::from)
         .into()
@@ -28,10 +28,10 @@ fn run(bytes: &[u8]) -> bool {
     let listed = |items: &[String]| items.iter().map(|item| at_signs(item)).sum::<usize>();
     // Only a header may leave addresses out, and a list that begins with an address has none.
     let plain = format!("ann@example.org\n{}", text.replace('\u{1e}', "\n"));
-    if let Ok(items) = split_list(&plain, false) {
+    if let Ok(List { recipients: items, .. }) = split_list(&plain, false) {
         assert_eq!(listed(&items), at_signs(&plain), "none is lost");
     }
-    let Ok(items) = split_list(&text, false) else { return false };
+    let Ok(List { recipients: items, .. }) = split_list(&text, false) else { return false };
     assert!(listed(&items) <= at_signs(&text), "none is invented");
     let addresses: Vec<_> = items.iter().filter_map(|item| Address::parse(item)).collect();
     for address in addresses.iter().map(Address::as_str) {

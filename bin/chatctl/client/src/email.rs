@@ -53,6 +53,29 @@ pub struct MailedLink {
     pub error: Option<FailureBody>,
 }
 
+/// The results of mailing invites to a list.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct MailedInvites {
+    /// The result for each recipient.
+    pub items: Vec<MailedLink>,
+    /// The rows of a table that get no mail because of their status.
+    #[serde(default)]
+    pub skipped: Vec<SkippedRow>,
+}
+
+/// A table row that gets no mail. This is not a failure.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct SkippedRow {
+    /// The line in its own list, counted from 1.
+    pub line: u64,
+    /// The cell in the recipients' column, which may be empty.
+    pub email: String,
+    /// `deactivated` or `bot`.
+    pub reason: String,
+}
+
 /// The mail queue, as one node sees it.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
@@ -157,12 +180,19 @@ impl Client {
         list: &str,
         terms: &InviteTerms,
     ) -> Result<Vec<MailedLink>, ClientError> {
+        Ok(self.mail_invite_list(list, terms).await?.items)
+    }
+
+    /// Like [`Client::mail_invites`], but also returns the rows that are skipped.
+    pub async fn mail_invite_list(
+        &self,
+        list: &str,
+        terms: &InviteTerms,
+    ) -> Result<MailedInvites, ClientError> {
         let mut body = json!(terms);
         body["to"] = list.into();
         let path = vec!["admin", "invites", "email"];
-        let page: Page<MailedLink> =
-            self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()?;
-        Ok(page.items)
+        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()
     }
 
     /// Mails a claim link for each of up to [`MAIL_RECIPIENTS_MAX`] pairs of a username and an address.

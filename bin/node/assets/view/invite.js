@@ -132,12 +132,14 @@ class InviteDialog {
     if (!this.element.contains(document.activeElement)) this.button.focus();
   }
 
-  /** The addresses that failed stay in the input, to be corrected. @param {{email: string, error?: any}[]} items */
-  showResults(items) {
+  /** The addresses that failed stay in the input, to be corrected. @param {{items: {email: string, error?: any}[], skipped?: {line: number, email: string, reason: string}[]}} results */
+  showResults({ items, skipped = [] }) {
+    const skippedRow = (one) =>
+      h('li', { 'data-testid': 'invite-skipped' }, h('bdi', {}, visible(one.email) || t('invite.line', { line: one.line })), h('span', { class: 'muted' }, t(`invite.skipped.${one.reason}`)));
     const row = ({ email, error }) =>
       h('li', { 'data-testid': 'invite-result', 'data-code': error?.code }, h('bdi', {}, visible(email)), h('span', { class: error ? 'error' : 'done' }, error ? reason(error) : t('invite.queued')));
     show(this.made.element, false);
-    this.results.replaceChildren(...items.map(row));
+    this.results.replaceChildren(...items.map(row), ...skipped.map(skippedRow));
     this.results.scrollIntoView({ block: 'nearest' });
     this.to.value = items.filter(({ error }) => error).map(({ email }) => email).join('\n');
   }

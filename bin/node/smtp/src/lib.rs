@@ -14,7 +14,7 @@ mod relay;
 
 pub use crate::{
     address::{ADDRESS_BYTES_MAX, Address, Sender},
-    list::{ListError, split_list},
+    list::{List, ListError, SkipReason, SkippedRow, split_list},
     mail::Mail,
     relay::{Failure, Fault, Relay, Security, Settings, Transport},
 };

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a list that could mean different people is refused whole, because a mail cannot be taken back.
 
+mod status;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -9,14 +10,55 @@ mod tests;
 use self::table::Table;
 use crate::address::{BRACKETS, is_blank};
 
-/// ASCII's record separator. It ends a list, so that a table's header does not apply to the addresses that follow.
-const LIST_SEPARATOR: &str = "\u{1e}";
+/// A line with ASCII's record separator ends a list, so that a table's header does not apply to the addresses that follow.
+const LIST_SEPARATOR: &str = "\u{1e}\n";
 /// Maximum lists in one text. The last one includes the rest.
 const LISTS_MAX: usize = 256;
 /// The tab, and the commas and semicolons of Latin, Arabic and East Asian scripts.
 const SEPARATORS: [char; 9] = ['\t', ',', ';', '،', '؛', '，', '；', '、', '､'];
 
-/// The reason why a list is ambiguous, and the fix. It quotes no address.
+/// The people of a list.
+#[derive(Default)]
+#[expect(missing_debug_implementations, reason = "it holds addresses")]
+pub struct List {
+    /// The recipients as they are written. An item that is no address is included, so that it is reported.
+    pub recipients: Vec<String>,
+    /// The rows that get no mail.
+    pub skipped: Vec<SkippedRow>,
+}
+
+/// A table row whose status says that nobody uses the account.
+#[expect(missing_debug_implementations, reason = "it holds an address")]
+pub struct SkippedRow {
+    /// The line in its own list, counted from 1.
+    pub line: usize,
+    /// The cell in the recipients' column, which may be empty.
+    pub address: String,
+    /// The row's status.
+    pub reason: SkipReason,
+}
+
+/// The reason why a row is skipped.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum SkipReason {
+    /// The account is deactivated, suspended, blocked or deleted.
+    Deactivated,
+    /// The account is not a person's.
+    Bot,
+}
+
+impl SkipReason {
+    /// Its name in the API.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Deactivated => "deactivated",
+            Self::Bot => "bot",
+        }
+    }
+}
+
+/// The reason why a list is refused, and the fix. It quotes no address.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum ListError {
     /// A row needs a header to be understood.
@@ -30,6 +72,33 @@ pub enum ListError {
         "columns {0} and {1} both have addresses; name only the recipients' column `Email`, or delete the other"
     )]
     SeveralColumns(usize, usize),
+    /// The only addresses may be other people's, such as the managers'.
+    #[error(
+        "column {0} has addresses, but its header does not name the recipients; if these are the people to invite, \
+         name the column `Email`"
+    )]
+    UnnamedColumn(usize),
+    /// A person may have left.
+    #[error(
+        "line {line} has an unknown status in column {column}; change it to `{active}` or `{inactive}`, or delete \
+         the row or the column"
+    )]
+    UnknownStatus {
+        /// The row's line.
+        line: usize,
+        /// The column, counted from 1.
+        column: usize,
+        /// A value of that column with which the row is invited.
+        active: &'static str,
+        /// A value with which it is skipped.
+        inactive: &'static str,
+    },
+    /// Nobody is left to invite.
+    #[error(
+        "every row is marked as deactivated or as a bot, so nobody is left to invite; change the status of the people \
+         to invite, or list only their addresses"
+    )]
+    AllSkipped,
     /// A header follows an address.
     #[error(
         "line {0} is a header row, but there are addresses above it; delete them, or send each table by itself"
@@ -49,29 +118,32 @@ pub enum ListError {
     Guest(usize),
 }
 
-/// Returns the recipients of a pasted list or table, as they are written. An item that is no address is included, so
-/// that it is reported. `as_guests` tells whether the recipients become guests.
+/// Reads a pasted list or table. `as_guests` tells whether the recipients become guests.
 ///
 /// # Errors
-/// The list is ambiguous.
-pub fn split_list(text: &str, as_guests: bool) -> Result<Vec<String>, ListError> {
-    let mut items = Vec::new();
+/// The list is ambiguous, or all its rows are skipped.
+pub fn split_list(text: &str, as_guests: bool) -> Result<List, ListError> {
+    let mut people = List::default();
     for list in text.splitn(LISTS_MAX, LIST_SEPARATOR) {
         let list = list.replace("\r\n", "\n").replace('\r', "\n");
         let mut header_line = 0;
         if let Some(table) = Table::find(&list)? {
-            if table.has_columns() {
-                items.extend(table.recipients(as_guests)?);
+            if !table.is_plain_list() {
+                table.read_into(&mut people, as_guests)?;
                 continue;
             }
             header_line = table.header_line();
         }
         for (number, line) in (1..).zip(list.lines()).skip(header_line) {
             let found = split_line(line.trim_matches(is_blank));
-            items.extend(found.ok_or(ListError::NoHeader(number))?.into_iter().map(str::to_owned));
+            let found = found.ok_or(ListError::NoHeader(number))?;
+            people.recipients.extend(found.into_iter().map(str::to_owned));
         }
     }
-    Ok(items)
+    if people.recipients.is_empty() && !people.skipped.is_empty() {
+        return Err(ListError::AllSkipped);
+    }
+    Ok(people)
 }
 
 /// Splits a line at separators, and between bare addresses at spaces. Names and other cells beside an address are left
@@ -108,7 +180,7 @@ fn split_line(line: &str) -> Option<Vec<&str>> {
     other_cells.append(&mut before_item);
     let addresses = Vec::from_iter(items.iter().filter(|it| has_address(it)));
     let has_several = addresses.windows(2).any(|it| !it[0].eq_ignore_ascii_case(it[1]));
-    let is_ambiguous = other_cells.iter().any(|cell| has_several || table::is_inactive(cell));
+    let is_ambiguous = other_cells.iter().any(|cell| has_several || status::is_inactive(cell));
     (!is_ambiguous).then_some(items)
 }
 

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::email;
 use crate::{
-    ClientError, Invitation, InviteTerms,
+    ClientError, Invitation, InviteTerms, MailedInvites, SkippedRow,
     app::App,
     args::{ChannelName, when, whole_seconds},
     command::problems,
@@ -19,8 +19,9 @@ use crate::{
 
 /// Maximum size of a list of addresses on stdin.
 const LIST_BYTES_MAX: usize = 64 << 10;
-/// Ends a list, so that a table's header does not apply to the next value of `--email`.
-const LIST_SEPARATOR: &str = "\n\u{1e}";
+/// Ends a list, so that a table's header does not apply to the next value of `--email`. A node of 0.8.0 ignores
+/// this line.
+const LIST_SEPARATOR: &str = "\n\u{1e}\n";
 
 pub(super) const HELP: &str = "\
 Example:
@@ -72,12 +73,29 @@ pub(super) async fn invite(app: &App, args: &InviteArgs) -> Result<(), ClientErr
         note_end(app, &terms);
         return Ok(());
     }
-    let results = client.mail_invites(&address_list(&args.email)?, &terms).await?;
+    let MailedInvites { items: results, skipped, .. } =
+        client.mail_invite_list(&address_list(&args.email)?, &terms).await?;
     let failed = email::print_results(app, &results)?;
+    for row in &skipped {
+        note_skipped(app, row);
+    }
     if failed < results.len() {
         note_end(app, &terms);
     }
     email::conclude(failed, results.len())
+}
+
+/// Writes to stderr, because a line on stdout without an error means that a mail is queued.
+fn note_skipped(app: &App, row: &SkippedRow) {
+    let SkippedRow { line, email, reason, .. } = row;
+    if app.output.is_json() {
+        let row =
+            json!({"line": line, "email": visible_line(email), "reason": visible_line(reason)});
+        app.output.note(&json!({"skipped": row}).to_string());
+    } else {
+        app.output
+            .note(visible_line(&format!("skipped line {line} ({reason}) {email}")).trim_end());
+    }
 }
 
 fn note_end(app: &App, terms: &InviteTerms) {

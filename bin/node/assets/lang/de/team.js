@@ -13,7 +13,7 @@ export const TEAM = {
   'sign.invite.ownerless': 'Dieses Team hat noch keinen Eigentümer. Wenn du den Server betreibst, gib das Eigentümer-Token ein oder öffne den Eigentümer-Link, den der Knoten ausgegeben hat. Sonst wirst du ein normales Mitglied.',
   'sign.claim': 'Team-Chat, der nicht ausfällt.',
   'sign.invite_required': 'Du brauchst eine Einladung. Wende dich an einen Eigentümer oder Admin des Teams.',
-  'sign.invite_unknown': 'Dieses Token ist ungültig oder wurde bereits verwendet.',
+  'sign.invite_unknown': 'Dieser Link oder dieses Token ist ungültig oder wurde bereits verwendet. Bitte die Person, die dich eingeladen hat, um einen neuen Link.',
   'sign.name_taken': 'Dieser Benutzername ist vergeben. Wähle einen anderen.',
   'ticket.invite': 'Du wurdest eingeladen. Erstelle ein Konto oder melde dich an.',
   'ticket.setup': 'Willkommen. Erstelle das Eigentümer-Konto und richte dann dein Team ein.',

@@ -13,7 +13,7 @@ export const TEAM = {
   'sign.invite.ownerless': 'This team has no owner yet. If you run this server, enter the owner token or open the owner link that the node printed. Without it you become an ordinary member.',
   'sign.claim': 'Team chat that stays up.',
   'sign.invite_required': 'You need an invite to join. Ask a team owner or admin for one.',
-  'sign.invite_unknown': 'This token is invalid or has already been used.',
+  'sign.invite_unknown': 'This link or token is invalid or has already been used. Ask whoever sent it for a new link.',
   'sign.name_taken': 'That username is taken. Choose another.',
   'ticket.invite': 'You have been invited. Create your account, or sign in if you have one.',
   'ticket.setup': 'Welcome. Create the owner’s account, then set up your team.',

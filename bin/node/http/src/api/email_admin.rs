@@ -23,7 +23,7 @@ super::table! {
     /// The links are not returned, so using one confirms its address.
     post "/v1/admin/invites/email" => mail_invites {
         tag = "admin", request_body = MailInvites,
-        responses((status = 200, description = "The result for each address", body = Page<Mailed>)),
+        responses((status = 200, description = "The result for each address", body = MailedInvites)),
     }
 
     /// Mail the links with which people take over their imported accounts. Owners only.
@@ -61,7 +61,7 @@ async fn mail_invites(
     caller: Caller,
     key: Key,
     Body(params): Body<MailInvites>,
-) -> Result<Json<Page<Mailed>>, ApiError> {
+) -> Result<Json<MailedInvites>, ApiError> {
     let MailInvites { to, expires_in, channels, guest, until } = params;
     let options = service::NewInvite {
         uses: None,
@@ -69,14 +69,19 @@ async fn mail_invites(
         channels,
         guest: guest_terms(guest, until.as_deref())?,
     };
-    let items =
-        call.mail_invites(caller, key.id, &to, &options).await?.into_iter().map(|it| Mailed {
-            email: it.address,
-            user: None,
-            invite: it.invite.as_ref().ok().map(ToString::to_string),
-            error: it.invite.err().map(error_object),
-        });
-    Ok(Json(Page { items: items.collect(), next: None }))
+    let (results, skipped) = call.mail_invites(caller, key.id, &to, &options).await?;
+    let items = results.into_iter().map(|it| Mailed {
+        email: it.address,
+        user: None,
+        invite: it.invite.as_ref().ok().map(ToString::to_string),
+        error: it.invite.err().map(error_object),
+    });
+    let skipped = skipped.into_iter().map(|it| SkippedRow {
+        line: it.line,
+        email: it.address,
+        reason: it.reason.as_str(),
+    });
+    Ok(Json(MailedInvites { items: items.collect(), next: None, skipped: skipped.collect() }))
 }
 
 async fn mail_claim_links(
@@ -151,8 +156,8 @@ fn error_object(error: ServiceError) -> ErrorObject {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailInvites {
     /// Up to 200 addresses, such as `ann@example.org` or `Ann <ann@example.org>`, separated by commas, semicolons, tabs
-    /// or line ends. It may be a table, whose header row chooses the column; deactivated people and bots are then left
-    /// out. U+001E separates several lists. An ambiguous list is refused whole, as `malformed`.
+    /// or line ends. It may be a table, whose header row chooses the column; deactivated people and bots are then
+    /// skipped. A line with only U+001E separates several lists. An ambiguous list is refused whole, as `malformed`.
     to: String,
     /// The lifetime in seconds. Default: one week.
     #[cfg_attr(test, schema(value_type = Option<schema::InviteLifetime>))]
@@ -186,6 +191,29 @@ struct Claimant {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     user: String,
     email: String,
+}
+
+/// The results for a list of addresses.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct MailedInvites {
+    items: Vec<Mailed>,
+    /// Always null: all results are on one page.
+    next: Option<String>,
+    /// The rows of a table that get no mail because of their status. They are not failures, and are not in `items`.
+    skipped: Vec<SkippedRow>,
+}
+
+/// A table row that gets no mail.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct SkippedRow {
+    /// The line in its own list, counted from 1.
+    line: usize,
+    /// The cell in the recipients' column, which may be empty.
+    email: String,
+    /// `deactivated` or `bot`.
+    reason: &'static str,
 }
 
 /// The result for one recipient. Without `error`, the mail is on its way.

@@ -175,6 +175,25 @@ async fn each_address_of_a_list_gets_a_result_and_no_link_is_returned() {
 }
 
 #[tokio::test]
+async fn skipped_rows_are_reported_apart_from_the_results() {
+    let team = Team::start().await;
+    let table = "Email,Status\ncarol@example.org,Deactivated";
+    let refused = team.node.post("/v1/admin/invites/email", &team.ann, json!({"to": table})).await;
+    assert!(
+        refused.json.to_string().contains("every row is marked as deactivated"),
+        "{}",
+        refused.json
+    );
+    let list = json!({"to": format!("{table}\nalice@example.org,Active")});
+    let results = team.node.write(&team.ann, "POST /v1/admin/invites/email", list).await;
+    assert_eq!(results["items"].as_array().unwrap().len(), 1);
+    assert_eq!(
+        results["skipped"],
+        json!([{"line": 2, "email": "carol@example.org", "reason": "deactivated"}])
+    );
+}
+
+#[tokio::test]
 async fn an_ambiguous_table_invites_nobody_and_its_header_can_choose_the_column() {
     let team = Team::start().await;
     let list = |header| json!({"to": format!("{header}\nalice@example.org,carol@example.org")});

@@ -4,7 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{LIST_SEPARATOR, ListError, has_address};
+use super::{
+    LIST_SEPARATOR, List, ListError, SkippedRow, has_address,
+    status::{Status, StatusColumn},
+};
 use crate::address::is_blank;
 
 const DELIMITERS: [u8; 4] = *b"|,;\t";
@@ -13,17 +16,10 @@ const BUFFER_BYTES: usize = 1_024;
 /// Names of the column with a person's own address. They must match whole, because `Manager email` is somebody else's.
 const ADDRESS_COLUMNS: &str = "email emails mail emailaddress emailaddresses mailaddress email1value workemail \
     primaryemail businessemail useremail primarysmtpaddress emailadresse emailadressen mailadresse emailadres \
-    adresseemail courriel correo correoelectrónico epost почта электроннаяпочта メール メールアドレス 邮箱 电子邮件 이메일 \
+    adresseemail courriel correo correoelectrónico epost sähköposti почта электроннаяпочта メール メールアドレス 邮箱 电子邮件 이메일 \
     البريدالإلكتروني דואל";
-const STATUS_COLUMNS: &str = "status state type role accountstatus accounttype userstatus usertype employmentstatus kontostatus";
-/// Statuses of accounts that nobody uses. Each can also name a column of yes and no.
-const INACTIVE: &str = "deactivated disabled inactive suspended deleted archived terminated bot isbot \
-    deaktiviert inaktiv gesperrt";
-/// Names of columns that say no for those accounts.
-const ACTIVE_COLUMNS: &str = "active isactive enabled accountenabled aktiv";
-const GUEST: &str = "guest singlechannelguest multichannelguest gast";
-const YES: &str = "true yes y 1 wahr ja";
-const NO: &str = "false no n 0 falsch nein";
+/// Microsoft's sign-in name. It is the address only in a table without another, because it need not be a mailbox.
+const SIGN_IN_COLUMNS: &str = "userprincipalname benutzerprinzipalname";
 
 struct Row {
     /// The number of its first line.
@@ -50,7 +46,11 @@ impl Row {
 
     /// The columns that this row, as a header, names as the people's own addresses.
     fn named_columns(&self) -> impl Iterator<Item = usize> {
-        (0..self.cells.len()).filter(|it| is_in(ADDRESS_COLUMNS, &keyword(self.cell(*it))))
+        let columns = move |names| {
+            (0..self.cells.len()).filter(move |it| is_in(names, &keyword(self.cell(*it))))
+        };
+        let has_address_column = columns(ADDRESS_COLUMNS).next().is_some();
+        columns(if has_address_column { ADDRESS_COLUMNS } else { SIGN_IN_COLUMNS })
     }
 
     /// Orders the candidates for the header: a title above it, and a row without an address below it, rank lower.
@@ -90,20 +90,24 @@ impl Table {
     fn has_header(&self) -> bool {
         let (is_named, filled, _) = self.header.rank();
         let is_name = |cell: &str| cell.contains(char::is_alphabetic) && !cell.contains('.');
-        let mut columns = self.rows.iter().flat_map(Row::address_columns);
-        is_named || (filled > 1 && columns.any(|column| is_name(self.header.cell(column))))
+        let mentions_mail =
+            |cell: &str| cell.split(is_blank).any(|word| is_in(ADDRESS_COLUMNS, &keyword(word)));
+        let columns: BTreeSet<_> = self.rows.iter().flat_map(Row::address_columns).collect();
+        let mut names = columns.into_iter().map(|column| self.header.cell(column));
+        is_named || names.any(|name| is_name(name) && (filled > 1 || mentions_mail(name)))
     }
 
-    pub(super) const fn has_columns(&self) -> bool {
-        self.header.cells.len() > 1
+    /// Whether the header is only a heading such as `Email`, below which a line may have several addresses.
+    pub(super) fn is_plain_list(&self) -> bool {
+        matches!(self.header.rank(), (true, _, 1))
     }
 
     pub(super) const fn header_line(&self) -> usize {
         self.header.line
     }
 
-    /// Returns the recipient of each row that is not marked as inactive.
-    pub(super) fn recipients(&self, as_guests: bool) -> Result<Vec<String>, ListError> {
+    /// Adds each row to the recipients, or to the skipped rows.
+    pub(super) fn read_into(&self, list: &mut List, as_guests: bool) -> Result<(), ListError> {
         if let Some(line) = self.open_quote {
             return Err(ListError::OpenQuote(line));
         }
@@ -111,17 +115,24 @@ impl Table {
             return Err(ListError::RowWidth(row.line));
         }
         let column = self.column()?;
-        let names = Vec::from_iter(self.header.cells.iter().map(|name| keyword(name)));
-        let mut recipients = Vec::new();
+        let status_columns = StatusColumn::find(&self.header.cells);
         for row in &self.rows {
-            let cells = || names.iter().zip(&row.cells);
-            if cells().any(|(name, cell)| marks_inactive(name, cell)) {
-                continue;
+            let line = row.line;
+            let statuses = status_columns.iter().map(|it| (it.status(row.cell(it.index)), it));
+            match statuses.min_by_key(|(status, _)| *status) {
+                Some((Status::Skipped(reason), _)) => {
+                    list.skipped.push(SkippedRow {
+                        line,
+                        address: row.cell(column).to_owned(),
+                        reason,
+                    });
+                    continue;
+                }
+                Some((Status::Unknown, column)) => return Err(column.unknown_status(line)),
+                Some((Status::Guest, _)) if !as_guests => return Err(ListError::Guest(line)),
+                _ => {}
             }
-            if !as_guests && cells().any(|(name, cell)| marks_guest(name, cell)) {
-                return Err(ListError::Guest(row.line));
-            }
-            recipients.push(match row.cell(column) {
+            list.recipients.push(match row.cell(column) {
                 // The report must not offer another column's address for a second attempt.
                 "" => match row.filled().find(|cell| !cell.contains('@')) {
                     Some(name) => format!("line {} ({name})", row.line),
@@ -130,7 +141,7 @@ impl Table {
                 cell => cell.to_owned(),
             });
         }
-        Ok(recipients)
+        Ok(())
     }
 
     /// Empty cells at the end are often added or dropped. That is harmless unless the row has a second address.
@@ -140,13 +151,14 @@ impl Table {
             || (row.cells.len() != width && row.address_columns().count() > 1)
     }
 
-    /// The column that the header names, or else the only one with addresses.
+    /// The column that the header names as the recipients'.
     fn column(&self) -> Result<usize, ListError> {
         let mut columns: BTreeSet<_> = self.rows.iter().flat_map(Row::address_columns).collect();
         let named: BTreeSet<_> = self.header.named_columns().collect();
         columns.retain(|column| named.is_empty() || named.contains(column));
         match (columns.pop_first(), columns.pop_first()) {
             (Some(first), Some(second)) => Err(ListError::SeveralColumns(first + 1, second + 1)),
+            (Some(only), _) if named.is_empty() => Err(ListError::UnnamedColumn(only + 1)),
             (only, _) => Ok(only.or_else(|| named.first().copied()).unwrap_or_default()),
         }
     }
@@ -164,7 +176,7 @@ fn read_rows(text: &str, delimiter: u8) -> (Vec<Row>, Option<usize>) {
         line: record.position().and_then(|it| line_at(&text, it)).unwrap_or_default(),
         cells: record.iter().map(|cell| cell.trim_matches(is_blank).to_owned()).collect(),
     }));
-    let open_quote = rows.pop_if(|last| last.cells == [LIST_SEPARATOR]).is_none();
+    let open_quote = rows.pop_if(|last| last.cells == [LIST_SEPARATOR.trim_end()]).is_none();
     let open_quote = rows.last().filter(|_| open_quote).map(|row| row.line);
     rows.retain(|row| row.has_at_sign() || row.filled().next().is_some());
     (rows, open_quote)
@@ -177,27 +189,12 @@ fn line_at(text: &str, position: &csv::Position) -> Option<usize> {
     Some(usize::try_from(position.line()).ok()? + empty_lines)
 }
 
-fn marks_inactive(name: &str, cell: &str) -> bool {
-    (is_in(STATUS_COLUMNS, name) && is_inactive(cell))
-        || (is_in(INACTIVE, name) && is_in(YES, &keyword(cell)))
-        || (is_in(ACTIVE_COLUMNS, name) && is_in(NO, &keyword(cell)))
-}
-
-fn marks_guest(name: &str, cell: &str) -> bool {
-    is_in(STATUS_COLUMNS, name) && is_in(GUEST, &keyword(cell))
-}
-
-/// Whether a cell is the status of an account that nobody uses.
-pub(super) fn is_inactive(cell: &str) -> bool {
-    is_in(INACTIVE, &keyword(cell))
-}
-
 /// A cell's letters and digits in lowercase, without a remark such as `[Required]`.
-fn keyword(cell: &str) -> String {
+pub(super) fn keyword(cell: &str) -> String {
     let letters = cell.chars().take_while(|c| *c != '[').filter(|c| c.is_alphanumeric());
     letters.flat_map(char::to_lowercase).collect()
 }
 
-fn is_in(words: &str, keyword: &str) -> bool {
+pub(super) fn is_in(words: &str, keyword: &str) -> bool {
     words.split(' ').any(|word| word == keyword)
 }

@@ -10,7 +10,17 @@ fn parsed(list: &str) -> Vec<String> {
     let show = |item: String| {
         Address::parse(&item).map_or_else(|| format!("invalid: {item}"), |it| it.as_str().into())
     };
-    split_list(list, false).expect(list).into_iter().map(show).collect()
+    split_list(list, false).expect(list).recipients.into_iter().map(show).collect()
+}
+
+#[track_caller]
+fn skipped(list: &str) -> Vec<String> {
+    let show = |row: SkippedRow| format!("{} {} {}", row.line, row.address, row.reason.as_str());
+    split_list(list, false).expect(list).skipped.into_iter().map(show).collect()
+}
+
+fn refusal(list: &str) -> Option<ListError> {
+    split_list(list, false).err()
 }
 
 #[test]
@@ -165,6 +175,11 @@ fn deactivated_people_and_bots_are_left_out() {
                  deploy,botuser-T1-B1@slack-bots.com,Bot,0,0,0,U3,Deploy,\n\
                  bob,bob@example.org,Member,0,0,0,U4,Bot,\n";
     assert_eq!(parsed(slack), BOTH);
+    assert_eq!(
+        skipped(slack),
+        ["3 carol@example.org deactivated", "4 botuser-T1-B1@slack-bots.com bot"]
+    );
+    assert_eq!(refusal("Email,Status\na@example.org,Bot\n,Deleted"), Some(ListError::AllSkipped));
     for (names, active, inactive) in [
         ("Email Address [Required],Status [READ ONLY]", "Active", "Suspended"),
         ("mail,accountEnabled", "True", "False"),
@@ -177,10 +192,55 @@ fn deactivated_people_and_bots_are_left_out() {
 }
 
 #[test]
+fn exports_of_google_and_microsoft_are_read() {
+    let google = "First Name [Required],Email Address [Required],Status [READ ONLY],Recovery Email,Employee Type,\
+                  Manager Email,2sv Enrolled [READ ONLY],Email Usage [READ ONLY],New Status [UPLOAD ONLY]\n\
+                  Alice,alice@example.org,Active,a@home.example,Intern,dan@example.org,False,0.1GB,\n\
+                  Carol,carol@example.org,Suspended,,,,False,0.0GB,\n\
+                  Bob,bob@example.org,Active,,,,True,2GB,";
+    let microsoft = "Display name,DirSyncEnabled,User principal name,StateOrProvince,Block credential,Proxy addresses\n\
+                     Alice,False,alice@example.org,WA,False,SMTP:alice@example.org+smtp:al@example.org\n\
+                     Carol,False,carol@example.org,,True,\n\
+                     Bob,,bob@example.org,,FALSE,";
+    let entra = "userPrincipalName,mail,userType,accountEnabled,state,country\n\
+                 a@tenant.example,alice@example.org,Member,True,WA,US\n\
+                 c@tenant.example,carol@example.org,Guest,False,,\n\
+                 b@tenant.example,bob@example.org,Member,True,Bayern,DE";
+    for table in [google, microsoft, entra] {
+        assert_eq!(parsed(table), BOTH, "{table}");
+        assert_eq!(skipped(table), ["3 carol@example.org deactivated"], "{table}");
+    }
+}
+
+#[test]
+fn an_unknown_status_refuses_the_list_and_the_suggested_values_work() {
+    for (name, value) in [
+        ("Status", "Left"),
+        ("Status", "❌"),
+        ("State", "Left"),
+        ("Employee status", "On leave"),
+        ("Active", "until May"),
+        ("Block credential", "Vrai"),
+    ] {
+        let table = |value| format!("Email,{name}\nalice@example.org,\nbob@example.org,{value}");
+        let Some(ListError::UnknownStatus { line: 3, column: 2, active, inactive }) =
+            refusal(&table(value))
+        else {
+            panic!("{name}: {value}");
+        };
+        assert_eq!(parsed(&table(active)), BOTH);
+        assert_eq!(parsed(&table(inactive)), ["alice@example.org"]);
+    }
+    let table =
+        "Email,Role,Status,Active\nalice@example.org,Designer,,yes\nbob@example.org,,Left,no";
+    assert_eq!(parsed(table), ["alice@example.org"]);
+}
+
+#[test]
 fn a_guest_is_invited_only_as_a_guest() {
     let table = "email,status\nalice@example.org,Single-Channel Guest";
-    assert_eq!(split_list(table, false), Err(ListError::Guest(2)));
-    assert_eq!(split_list(table, true).unwrap(), ["alice@example.org"]);
+    assert_eq!(refusal(table), Some(ListError::Guest(2)));
+    assert_eq!(split_list(table, true).unwrap().recipients, ["alice@example.org"]);
 }
 
 #[test]
@@ -199,6 +259,9 @@ fn an_ambiguous_list_is_refused_whole() {
     for (list, expected) in [
         ("b@example.org\nAlice,a@example.org,c@example.org", ListError::NoHeader(2)),
         ("carol\tc@example.org\tDeactivated", ListError::NoHeader(1)),
+        ("Name\tManager email\nA\tc@example.org", ListError::UnnamedColumn(2)),
+        ("Name,Contact\nA,c@example.org", ListError::UnnamedColumn(2)),
+        ("Manager email\nc@example.org", ListError::UnnamedColumn(1)),
         ("Employee,Manager\na@example.org,c@example.org", ListError::SeveralColumns(1, 2)),
         (
             "Name,Contact,Manager email\nA,a@example.org,c@example.org",
@@ -213,7 +276,7 @@ fn an_ambiguous_list_is_refused_whole() {
         ("Name,Email,Manager\na@example.org,c@example.org", ListError::RowWidth(2)),
         ("Email,Notes\na@example.org,\"new\nb@example.org,", ListError::OpenQuote(2)),
     ] {
-        assert_eq!(split_list(list, false), Err(expected), "{list}");
+        assert_eq!(refusal(list), Some(expected), "{list}");
     }
     let outlook = "Bot, Alice <alice@example.org>; bob@example.org; \"Lee, Cy\" <cy@example.org>;";
     assert_eq!(parsed(outlook), [BOTH[0], BOTH[1], "cy@example.org"]);

@@ -97,7 +97,8 @@ impl Service {
 }
 
 impl RequestContext {
-    /// Mails an invite to each address of a pasted list. An address that is listed twice gets one.
+    /// Mails an invite to each address of a pasted list. An address that is listed twice gets one. Also returns the
+    /// rows that are skipped.
     ///
     /// # Errors
     /// There is no relay, the list is empty, too long or ambiguous, or the invite would be refused for any address.
@@ -107,15 +108,15 @@ impl RequestContext {
         request: RequestId,
         list: &str,
         options: &NewInvite,
-    ) -> Result<Vec<MailedInvite>, ServiceError> {
+    ) -> Result<(Vec<MailedInvite>, Vec<smtp::SkippedRow>), ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let ((lifetime_us, channels), mut seen) = (options.terms()?, BTreeSet::new());
-        let items =
-            smtp::split_list(list, options.guest.is_some()).map_err(|error| ServiceError {
+        let smtp::List { recipients, skipped } = smtp::split_list(list, options.guest.is_some())
+            .map_err(|error| ServiceError {
                 hint: "nobody was invited; correct the list, and send all of it again".to_owned(),
                 ..ServiceError::malformed(error.to_string())
             })?;
-        let items: Vec<_> = items
+        let items: Vec<_> = recipients
             .iter()
             .map(|item| (item.as_str(), parse_address(item)))
             .filter(|(_, it)| it.as_ref().map_or(true, |it| seen.insert(it.normalized())))
@@ -142,7 +143,7 @@ impl RequestContext {
                 Ok(invite)
             }),
         };
-        Ok(items.into_iter().zip(results).map(result).collect())
+        Ok((items.into_iter().zip(results).map(result).collect(), skipped))
     }
 
     /// Mails a claim link for each pair of username and address, and returns a result for each. Owners only.
@@ -176,9 +177,14 @@ impl RequestContext {
     ) -> Result<Vec<Result<chat::Accepted, ServiceError>>, ServiceError> {
         self.service.mailer()?;
         if !(1..=RECIPIENTS_MAX).contains(&actions.len()) {
-            return Err(ServiceError::malformed(format!(
-                "the list must have 1 to {RECIPIENTS_MAX} addresses"
-            )));
+            let count = actions.len();
+            let hint = if count == 0 { "add an address" } else { "split the list" };
+            return Err(ServiceError {
+                hint: hint.to_owned(),
+                ..ServiceError::malformed(format!(
+                    "the list must have 1 to {RECIPIENTS_MAX} addresses, but has {count}"
+                ))
+            });
         }
         let pending = (0..).zip(actions).map(|(number, action)| {
             let action = Action::Email(action?);
