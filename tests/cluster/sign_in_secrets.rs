@@ -305,6 +305,8 @@ fn require_and_remove_a_factor(world: &mut World, cli: &Profiles<'_>) {
     world.enroll(cli, "bob", &["--code", &bob.recovery_code()]);
     cli.stdout("owner", &["admin", "remove-2fa", "bob"]);
     assert_eq!(cli.failure("bob", &["whoami"]).0, 1);
+    let again = cli.run("owner", &["admin", "remove-2fa", "bob"]);
+    assert!(String::from_utf8(again.stderr).unwrap().contains("nothing to remove"));
 }
 
 /// The owner gets back in with access to a node's disk.

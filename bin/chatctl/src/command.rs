@@ -195,7 +195,7 @@ pub(crate) enum Command {
         after_help = "Example:\n  chatctl account sessions\n  chatctl account delete"
     )]
     Account(account::AccountCommand),
-    /// Manage invites, users, roles and settings (owners and admins only)
+    /// Manage invites, users, roles and settings (owners and admins), or undo a channel deletion
     #[command(
         subcommand,
         after_help = "Example:\n  chatctl admin invite --uses 20 --channel general\n  chatctl admin settings"

@@ -64,6 +64,7 @@ views::views! {
         paused_until: Option<String>,
         until: Option<String>,
         unclaimed: bool,
+        bot: bool,
         hidden_channels: Option<u64>,
     }
     ProblemFields of "UserItem" { problem: Option<Problem>, recheck_error: Option<String>, }

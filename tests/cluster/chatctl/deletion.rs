@@ -62,6 +62,22 @@ async fn a_hidden_message_can_be_deleted_for_everyone() {
     for arguments in [&removal[..2], &removal[..]] {
         assert_eq!(cli.failure("owner", arguments), (1, "not_a_member".to_owned()));
     }
-    cli.stdout("owner", &["channel", "join", "side"]);
+    // Joining would not help a member.
+    assert_eq!(cli.failure("carol", &removal), (1, "not_runner".to_owned()));
+
+    // The hint names steps that work, also in an archived channel.
+    let error_of =
+        |arguments: &[&str]| String::from_utf8(cli.run("owner", arguments).stderr).unwrap();
+    cli.stdout("bob", &["channel", "archive", "side"]);
+    let error = error_of(&removal);
+    let steps: Vec<_> = error.split('`').filter_map(|it| it.strip_prefix("chatctl ")).collect();
+    assert_eq!(steps, ["channel archive side --undo", "channel join side"], "{error}");
+    for step in steps {
+        cli.stdout("owner", &step.split(' ').collect::<Vec<_>>());
+    }
     assert_eq!(cli.json("owner", &removal)[0]["deleted_for"], "everyone");
+
+    let direct = cli.json("bob", &["send", "@owner", LEAK]);
+    let error = error_of(&["delete", direct[0]["id"].as_str().unwrap(), "--everyone"]);
+    assert!(error.contains("only its author") && !error.contains("ask an owner"), "{error}");
 }

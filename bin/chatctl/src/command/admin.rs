@@ -36,7 +36,7 @@ pub(crate) enum AdminCommand {
     /// Change a username
     #[command(after_help = users::RENAME_HELP)]
     Rename(users::RenameArgs),
-    /// Suspend or unsuspend a user
+    /// Suspend or unsuspend a user; suspending takes their private channels off all invite links
     #[command(
         after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
     )]

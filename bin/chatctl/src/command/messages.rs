@@ -22,7 +22,7 @@ pub(super) async fn edit(app: &App, args: EditArgs) -> Result<(), ClientError> {
 
 #[derive(Args, Debug)]
 pub(crate) struct DeleteArgs {
-    /// Delete other people's messages for everyone (channel moderators only)
+    /// Delete other people's messages for everyone (channel moderators, and admins in public channels)
     #[arg(long)]
     everyone: bool,
     /// Message ids

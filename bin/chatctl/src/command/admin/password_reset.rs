@@ -7,6 +7,7 @@ use crate::{ClientError, app::App, args::Name, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct ResetArgs {
+    /// The username of the account
     user: Name,
     /// Mail the link to the user's confirmed address, which admins may do too
     #[arg(long, conflicts_with = "revoke")]

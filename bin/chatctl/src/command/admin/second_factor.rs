@@ -7,6 +7,7 @@ use crate::{ClientError, app::App, args::Name};
 
 #[derive(Args, Debug)]
 pub(crate) struct RemoveArgs {
+    /// The username of the account
     user: Name,
 }
 

@@ -1,11 +1,12 @@
 //! Usernames, roles and suspension: `admin rename`, `admin role` and `admin suspend`.
 
+use chat::limits::LEVEL_19;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::{
-    ClientError, Person,
+    Client, ClientError, Person,
     app::App,
     args::{Name, when},
     fields::UserFields,
@@ -158,6 +159,7 @@ pub(super) async fn rename(app: &App, args: RenameArgs) -> Result<(), ClientErro
 
 #[derive(Args, Debug)]
 pub(crate) struct SuspendArgs {
+    /// The username of the account
     user: Name,
     /// Unsuspend the user
     #[arg(long)]
@@ -166,11 +168,24 @@ pub(crate) struct SuspendArgs {
 
 pub(super) async fn suspend(app: &App, args: SuspendArgs) -> Result<(), ClientError> {
     let SuspendArgs { user: Name(user), undo } = args;
-    let changed = app.client()?.change_user(&user, json!({"suspended": !undo})).await?;
+    let client = app.client()?;
+    let changed = client.change_user(&user, json!({"suspended": !undo})).await?;
     let text = if undo {
         format!("{user} can log in again")
     } else {
-        format!("{user} is suspended: logged out everywhere and unable to log in")
+        // The suspension has succeeded, so a failed look-up is not an error.
+        let invites = if suspension_changes_invites(client, &user).await.unwrap_or(false) {
+            "; invite links no longer add people to their private channels"
+        } else {
+            ""
+        };
+        format!("{user} is suspended: logged out everywhere and unable to log in{invites}")
     };
     app.output.done(&changed, &text)
+}
+
+async fn suspension_changes_invites(client: &Client, user: &str) -> Result<bool, ClientError> {
+    let person = client.people(Some(user), None, 1).await?.items.pop();
+    let is_human = person.is_some_and(|it| !UserFields::from(&it.more).bot);
+    Ok(is_human && client.cluster().await?.level >= Some(LEVEL_19))
 }

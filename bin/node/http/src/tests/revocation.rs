@@ -65,6 +65,8 @@ async fn only_an_owner_receives_a_link_and_the_member_learns_whose_it_was() {
     let ended = node.get("/v1/me", &bob).await;
     assert_eq!(ended.code(), "session_ended");
     assert!(ended.json.to_string().contains("reset with a link from @olga at "), "{}", ended.json);
+    let message = ended.json["error"]["message"].as_str().unwrap();
+    assert!(message.contains(" UTC on ") && !message.contains('.'), "{message}");
     let security = node.get("/v1/me/security", session.json["token"].as_str().unwrap()).await;
     let notice = &security.json["resets"][0];
     assert_eq!([&notice["kind"], &notice["by"]], ["password", "olga"]);

@@ -5,7 +5,7 @@ use std::future::Future;
 use chat::{
     Accepted, AccountId, Action, Command, CommandResponse, ConversationId, FileAction, FileId,
     MessageAction, MessageId, MessageMeta, MessageView, Posting, Rejection, RequestId, State,
-    Target, TeamAction, Window, limits, normalize,
+    Target, TeamAction, Window, limits, normalize, permissions::ChannelPermission,
 };
 
 use super::channel::lookup_channel_name;
@@ -258,7 +258,9 @@ impl RequestContext {
         message: MessageId,
     ) -> Result<MessageView, ServiceError> {
         let deleted = self.change(caller, request, Action::Delete { message }).await;
-        deleted.map_err(|error| self.explain_failed_deletion(caller, message, error))
+        deleted.map_err(|error| {
+            self.explain_failed_deletion(caller, message, ChannelPermission::Read, error)
+        })
     }
 
     /// Permanently deletes another user's message for everyone.
@@ -273,26 +275,41 @@ impl RequestContext {
     ) -> Result<MessageView, ServiceError> {
         let removed =
             self.execute_team_action(caller, request, TeamAction::RemoveMessage { message }).await;
-        removed.map_err(|error| self.explain_failed_deletion(caller, message, error))?;
+        removed.map_err(|error| {
+            self.explain_failed_deletion(caller, message, ChannelPermission::RemoveMessage, error)
+        })?;
         self.message(caller, message).await
     }
 
-    /// The fold finds only the messages of the caller's conversations. For one in another public channel, "no such
-    /// message" would suggest that it is gone.
+    /// Replaces a misleading rejection. The fold finds only the messages of the caller's conversations, so for one in
+    /// another public channel, "no such message" would suggest that it is gone.
     fn explain_failed_deletion(
         &self,
-        caller: Caller,
+        Caller { account, .. }: Caller,
         message: MessageId,
+        needed: ChannelPermission,
         error: ServiceError,
     ) -> ServiceError {
-        let is_outsider = |state: &State| {
-            let found = state.message(caller.account, message);
-            found.is_ok_and(|it| !state.is_member(caller.account, it.conversation))
-        };
-        if error.code == Rejection::NoSuchMessage.code() && self.read_untracked(is_outsider) {
-            return Rejection::NotAMember.into();
-        }
-        error
+        let is = |rejection: Rejection| error.code == rejection.code();
+        let explained = self.read_untracked(|state| {
+            let id = state.message(account, message).ok()?.conversation;
+            let label = state.label(account, id)?;
+            if is(Rejection::NotAllowed) && label.starts_with('@') {
+                return Some(ServiceError {
+                    message: "only its author can delete a direct message for everyone".to_owned(),
+                    hint: format!(
+                        "ask the author, or hide it for yourself with `chatctl delete {}`",
+                        message.0
+                    ),
+                    ..Rejection::NotAllowed.into()
+                });
+            }
+            if !is(Rejection::NoSuchMessage) || state.is_member(account, id) {
+                return None;
+            }
+            outsider_error(state, account, label.strip_prefix('#')?, needed)
+        });
+        explained.unwrap_or(error)
     }
 
     /// Changes a message and returns its current form.
@@ -475,6 +492,30 @@ impl RequestContext {
             ServiceError::unavailable("unavailable", "this node cannot read its log now")
         })
     }
+}
+
+/// The error for a deletion in a public channel that `account` has not joined, with the steps that lead to success.
+fn outsider_error(
+    state: &State,
+    account: AccountId,
+    name: &str,
+    needed: ChannelPermission,
+) -> Option<ServiceError> {
+    let channel = state.channel(account, name).ok()?;
+    let check = |permission| state.check_channel_permission(account, permission, channel.id);
+    if let Err(rejection) = check(needed) {
+        return Some(rejection.into());
+    }
+    let unarchive = if !channel.archived {
+        String::new()
+    } else if check(ChannelPermission::Change).is_ok() {
+        format!("unarchive the channel with `chatctl channel archive {name} --undo`, ")
+    } else {
+        "ask a channel moderator to unarchive the channel, ".to_owned()
+    };
+    let hint =
+        format!("{unarchive}join with `chatctl channel join {name}`, and then delete the message");
+    Some(ServiceError { hint, ..Rejection::NotAMember.into() })
 }
 
 /// The message that `command` sent to a channel that no longer exists, shown as deleted.

@@ -5,25 +5,27 @@ use std::net::IpAddr;
 use chat::{
     Action, CommandResponse, FirstFactor, Rejection, RequestId, SignIn, TeamAction,
     email::EmailAction,
+    limits::SECOND_US,
     reset_notices::{ResetKind, ResetNotice},
 };
 
 use super::{link::extract_token, password, session::generate_token, users::lookup_username};
 use crate::{
-    clock::utc::rfc3339,
+    clock::utc::date_and_time,
     genesis::token_hash,
     service::{Caller, Link, NewSession, RequestContext, ServiceError, context::unexpected_result},
 };
 
 /// The error for a session that another person's reset has ended. The web client reads the name from the message.
 pub(super) fn ended_by(ResetNotice { kind, by, time_us }: &ResetNotice) -> ServiceError {
-    let time = rfc3339(*time_us);
+    let seconds = i64::try_from(time_us / SECOND_US).ok();
+    let (date, time) = seconds.and_then(date_and_time).unwrap_or_default();
     let cause = match kind {
         ResetKind::Password => format!("your password was reset with a link from @{by}"),
         ResetKind::SecondFactor => format!("your second factor was removed by @{by}"),
     };
     ServiceError {
-        message: format!("your session has ended, because {cause} at {time}"),
+        message: format!("your session has ended, because {cause} at {time} UTC on {date}"),
         hint: "log in again; if you did not expect this, tell an owner".to_owned(),
         ..Rejection::SessionEnded.into()
     }

@@ -189,7 +189,13 @@ impl RequestContext {
         name: &str,
     ) -> Result<(), ServiceError> {
         let action = AccountAction::RemoveSecondFactor { user: lookup_username(name)? };
-        self.execute(caller, request, Action::Account(action)).await.map(drop)
+        self.execute(caller, request, Action::Account(action)).await.map(drop).map_err(|error| {
+            if error.code != Rejection::NoSecondFactor.code() {
+                return error;
+            }
+            let hint = "there is nothing to remove; for a forgotten password, see `chatctl admin reset-password --help`";
+            ServiceError { hint: hint.to_owned(), ..error }
+        })
     }
 
     /// Compares a code with the account's second factor. Returns `None` if there is no factor. The result may be a

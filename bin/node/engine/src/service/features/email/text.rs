@@ -159,12 +159,12 @@ impl Writer {
             (
                 format!("Reset your password for {team}"),
                 format!("{origin}Choose a new password for your account @{user} at {team} here:"),
-                "If you did not ask for it, ignore this e-mail. Your password stays as it is.",
+                "If you do not need a new password, ignore this e-mail. Your password stays as it is.",
             ),
             (
                 format!("Passwort für {team} zurücksetzen"),
                 format!("{origin}Wähle hier ein neues Passwort für dein Konto @{user} bei {team}:"),
-                "Wenn du ihn nicht angefordert hast, ignoriere diese E-Mail. Dein Passwort bleibt unverändert.",
+                "Wenn du kein neues Passwort brauchst, ignoriere diese E-Mail. Dein Passwort bleibt unverändert.",
             ),
         );
         self.with_link(subject, &lead, link, otherwise)
