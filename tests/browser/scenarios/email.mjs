@@ -48,6 +48,10 @@ async function adminMailsReset(stage, ann, owner, mailbox) {
   await eva.signUp("eva", password);
   await eva.at("address-accept").waitFor();
   await inspect(eva, "email-offer");
+  // A phone hides the sidebar in every view but Home.
+  await eva.page.setViewportSize({ width: 390, height: 780 });
+  await navigate(eva, "#/activity");
+  await eva.at("sidebar").waitFor({ state: "hidden" });
   await eva.at("address-accept").click();
   await eva.at("email-address").filter({ visible: true }).fill(address);
   await eva.at("confirm-password").filter({ visible: true }).fill(password);

@@ -1,4 +1,5 @@
-// Notices about the user's own account in the sidebar: resets by other people, and the address of a mailed invite.
+// Notices about the user's own account: resets by other people, and the address of a mailed invite. They are above
+// every view, because a phone shows the sidebar only on Home.
 
 import { h, reconcile, say, show } from '../dom.js';
 import { hasLevel19 } from '../levels.js';
@@ -28,12 +29,12 @@ export class AccountNotices {
     this.loaded = {};
     /** Those that this browser has not shown, newest first. @type {Reset[]} */
     this.unseen = [];
-    this.lines = h('div');
-    this.resets = h('div', { class: 'offer zone-offer', role: 'alert', 'data-testid': 'reset-notice', hidden: true }, this.lines, h('p', {}, t('reset.advice')), button('reset-seen', t('reset.seen'), () => this.dismiss()));
+    this.lines = h('div', { class: 'reset-lines' });
+    this.resets = h('div', { class: 'account-notice warning', role: 'alert', 'data-testid': 'reset-notice', hidden: true }, h('div', {}, this.lines, h('p', {}, t('reset.advice'))), button('reset-seen', t('reset.seen'), () => this.dismiss()));
     const add = button('address-accept', t('email.add'), () => setAddress(app));
     add.className = 'primary';
     const decline = button('address-decline', t('notice.no'), () => app.kept.set(DECLINED, '1'));
-    this.address = h('div', { class: 'offer zone-offer', 'data-testid': 'address-offer', hidden: true }, h('p', {}, t('email.offer')), add, decline);
+    this.address = h('div', { class: 'account-notice', 'data-testid': 'address-offer', hidden: true }, h('p', {}, t('email.offer')), add, decline);
     this.hasAskedForAddress = false;
   }
 

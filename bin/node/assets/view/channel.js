@@ -2,7 +2,7 @@
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
-import { hasLevel17, hasLevel18, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
+import { hasLevel17, hasLevel18, hasLevel19, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
 import { matchesPerson } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -248,9 +248,10 @@ class ChannelDialog {
     await this.load();
   }
 
-  async putOut({ name }) {
+  async putOut({ name, bot }) {
     const title = t('members.remove.ask', { name: visible(this.app.people.called(name)) });
-    if (!(await confirm({ title, text: t('members.remove.text'), act: t('members.remove.act') }))) return;
+    const invites = !bot && hasLevel19(this.app) && this.app.channels.get(this.label)?.private ? ` ${t('members.remove.invites')}` : '';
+    if (!(await confirm({ title, text: t('members.remove.text') + invites, act: t('members.remove.act') }))) return;
     await this.act(async () => {
       const n = await this.app.team.putOut(this.label, name);
       if (n > 0) this.app.toast(t('members.invites_changed', { n }));

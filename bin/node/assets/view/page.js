@@ -4,6 +4,7 @@
 import { h, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { totals } from '../unread.js';
+import { AccountNotices } from './account_notices.js';
 import { AccountView } from './account.js';
 import { ActivityView } from './activity_view.js';
 import { ApproveView } from './approve.js';
@@ -47,6 +48,7 @@ export class Page {
     this.sign = new SignView(app);
     this.mail_link = new MailLinkDialog(app);
     this.banner = new Banner(app);
+    this.accountNotices = new AccountNotices(app);
     this.sidebar = new Sidebar(app);
     this.toasts = new Toasts(app);
     this.tabs = new TabBar(app);
@@ -69,7 +71,8 @@ export class Page {
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
     this.panels = [(app.searchPanel = new SearchPanel(app)), (app.listPanel = new ListPanel(app))];
-    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, ...this.panels.map(({ element }) => element), this.tabs.element);
+    const top = h('div', { class: 'frame-top' }, this.banner.frame, this.accountNotices.resets, this.accountNotices.address);
+    this.frame = h('main', { class: 'frame' }, top, this.sidebar.element, this.main, ...this.panels.map(({ element }) => element), this.tabs.element);
     // New messages, for whoever has the page read out.
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
     this.told = told;
@@ -125,6 +128,7 @@ export class Page {
     this.is_main = is_main;
     if (was_main && !is_main) this.forget();
     this.mail_link.update();
+    this.accountNotices.update();
     if (!is_main) return;
     this.banner.update();
     this.sidebar.follow(app.route.label);

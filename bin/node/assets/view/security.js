@@ -47,9 +47,10 @@ export class SecurityPanel {
     this.codes = row('recovery-status', t('totp.codes'), opener('totp-codes', t('totp.codes.replace')));
     this.sso = row('sso-status', t('sso.title'), this.link, this.unlink);
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'security-error' });
-    this.resets = h('div', { class: 'muted', 'data-testid': 'security-resets' });
+    this.resets = h('div', { class: 'muted' });
+    this.history = h('div', { class: 'reset-history', 'data-testid': 'security-resets', hidden: true }, h('h3', {}, t('reset.history')), this.resets);
     const rows = h('ul', { class: 'integration-rows' }, this.totp.element, this.codes.element, this.sso.element);
-    this.element = h('div', { class: 'panel security', 'data-testid': 'security', hidden: true }, h('h2', {}, t('security.title')), rows, this.resets, this.error);
+    this.element = h('div', { class: 'panel security', 'data-testid': 'security', hidden: true }, h('h2', {}, t('security.title')), rows, this.history, this.error);
   }
 
   /** Makes the next update reload. */
@@ -64,6 +65,7 @@ export class SecurityPanel {
     if (hasSignInLevel(app) && !this.isLoaded) this.load();
     show(this.element, security !== null);
     showResets(this.resets, security?.resets ?? []);
+    show(this.history, Boolean(security?.resets?.length));
     if (!security) return;
     const { totp, sso_linked, recovery_codes_left, second_factor_required } = security;
     say(this.totp.status, t(!totp ? 'totp.is_off' : second_factor_required ? 'totp.is_required' : 'totp.is_on'));

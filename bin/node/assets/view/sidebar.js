@@ -28,7 +28,6 @@ import { presenceText } from './presence.js';
 import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
 import { SidebarScroller, collapsedSections, toggleSection } from './sidebar_navigation.js';
 import { Beginnings } from './start.js';
-import { AccountNotices } from './account_notices.js';
 import { ZoneOffer } from './zone_offer.js';
 
 /** Conversations of a section that are shown at first: the latest. */
@@ -100,7 +99,6 @@ export class Sidebar {
       h('button', { type: 'button', onclick: () => notices.decline() }, t('notice.no')),
     );
     this.zone = new ZoneOffer(app);
-    this.accountNotices = new AccountNotices(app);
     this.scroller = new SidebarScroller(Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading);
     this.element = h(
       'nav',
@@ -114,8 +112,6 @@ export class Sidebar {
         this.options,
       ),
       this.scroller.element,
-      this.accountNotices.resets,
-      this.accountNotices.address,
       this.offer,
       this.zone.element,
       this.until,
@@ -135,7 +131,6 @@ export class Sidebar {
     show(this.offer, items.length > 0 && app.notices.is_open);
     show(this.loading, items.length === 0 && !app.listing.is_loaded);
     this.zone.update();
-    this.accountNotices.update();
     this.foot();
     this.showFeeds(items);
     this.drafted = new Set([...app.drafts.labels(), ...app.files.uploads.filter((one) => !one.is_queued).map(({ draft }) => labelOf(draft))]);

@@ -1,7 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasProfileLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
+import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasLevel19, hasProfileLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -237,7 +237,8 @@ class People {
   }
 
   async suspend(name, suspended, isBot) {
-    const ask = { title: t('team.suspend.ask', { name }), text: t(isBot ? 'bot.suspend.text' : 'team.suspend.text'), act: t('team.suspend') };
+    const invites = !isBot && hasLevel19(this.app) ? ` ${t('team.suspend.invites')}` : '';
+    const ask = { title: t('team.suspend.ask', { name }), text: t(isBot ? 'bot.suspend.text' : 'team.suspend.text') + invites, act: t('team.suspend') };
     if (!suspended || (await confirm(ask))) await this.act(() => this.app.team.change(name, { suspended }));
   }
 

@@ -53,6 +53,7 @@ export const SIGN_IN = {
   'sso.sign_in': 'Mit {provider} anmelden',
   'sso.or': 'oder',
   'sso.owner': 'Eigentümer und Gäste: Passwort verwenden',
+  'reset.history': 'Von anderen zurückgesetzt',
   'reset.password': '{time}: Dein Passwort wurde mit einem Link von @{name} zurückgesetzt.',
   'reset.second_factor': '{time}: @{name} hat deine Zwei-Faktor-Authentifizierung entfernt.',
   'reset.advice': 'Wenn du damit nicht gerechnet hast, wende dich an einen Eigentümer.',

@@ -60,6 +60,7 @@ export const TEAM = {
   'members.remove': '{name} entfernen',
   'members.remove.ask': '{name} aus dem Kanal entfernen?',
   'members.remove.text': 'Die Person erhält keine Nachrichten mehr aus diesem Kanal.',
+  'members.remove.invites': 'Bestehende Einladungslinks fügen dann niemanden mehr zu diesem Kanal hinzu.',
   'members.invites_changed': { one: '1 Einladungslink fügt niemanden mehr zu diesem Kanal hinzu.', other: '{n} Einladungslinks fügen niemanden mehr zu diesem Kanal hinzu.' },
   'members.remove.act': 'Entfernen',
 
@@ -107,6 +108,7 @@ export const TEAM = {
   'team.suspend': 'Sperren',
   'team.suspend.ask': '{name} sperren?',
   'team.suspend.text': 'Die Person wird sofort abgemeldet und kann sich nicht mehr anmelden. Ihre Nachrichten bleiben erhalten.',
+  'team.suspend.invites': 'Einladungslinks fügen dann niemanden mehr zu ihren privaten Kanälen hinzu.',
   'team.readmit': 'Entsperren',
   'rules.open': 'Alle',
   'rules.open.text': 'Alle, die diese Adresse erreichen, können ein Konto erstellen.',

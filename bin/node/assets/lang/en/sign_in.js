@@ -53,6 +53,7 @@ export const SIGN_IN = {
   'sso.sign_in': 'Sign in with {provider}',
   'sso.or': 'or',
   'sso.owner': 'Owners and guests: use a password',
+  'reset.history': 'Resets by other people',
   'reset.password': '{time}: Your password was reset with a link from @{name}.',
   'reset.second_factor': '{time}: @{name} removed your two-factor authentication.',
   'reset.advice': 'If you did not expect this, tell an owner.',

@@ -60,6 +60,7 @@ export const TEAM = {
   'members.remove': 'Remove {name}',
   'members.remove.ask': 'Remove {name} from the channel?',
   'members.remove.text': 'They will stop receiving its messages.',
+  'members.remove.invites': 'Existing invite links will no longer add people to this channel.',
   'members.invites_changed': { one: '1 invite link no longer adds people to this channel.', other: '{n} invite links no longer add people to this channel.' },
   'members.remove.act': 'Remove',
 
@@ -107,6 +108,7 @@ export const TEAM = {
   'team.suspend': 'Suspend',
   'team.suspend.ask': 'Suspend {name}?',
   'team.suspend.text': 'They will be signed out immediately and cannot sign in again. Their messages are kept.',
+  'team.suspend.invites': 'Invite links will no longer add people to their private channels.',
   'team.readmit': 'Unsuspend',
   'rules.open': 'Anyone',
   'rules.open.text': 'Anyone who can reach this address can create an account.',
