@@ -66,7 +66,7 @@ impl<T: DeserializeOwned> FromRequest<Api> for Body<T> {
     }
 }
 
-/// A [`Body`] that may be left out, which gives the default.
+/// A [`Body`] that may be left out, which gives the default. Some HTTP libraries then send `null`.
 pub(crate) struct OptionalBody<T>(pub(crate) T);
 
 impl<T: DeserializeOwned + Default> FromRequest<Api> for OptionalBody<T> {
@@ -74,7 +74,11 @@ impl<T: DeserializeOwned + Default> FromRequest<Api> for OptionalBody<T> {
 
     async fn from_request(request: Request, state: &Api) -> Result<Self, ApiError> {
         let bytes = read_json(request, state).await?;
-        if bytes.is_empty() { Ok(Self(T::default())) } else { parse(&bytes).map(Self) }
+        if matches!(&*bytes, b"" | b"null") {
+            Ok(Self(T::default()))
+        } else {
+            parse(&bytes).map(Self)
+        }
     }
 }
 

@@ -338,8 +338,9 @@ async fn bodies_are_parsed_strictly() {
         let path = route.filled();
         let good = body_of(schema);
         let send = |body: String| fixture.request(route, &path).body(body);
-        let empty = (fixture.operation(route)["requestBody"]["required"] != false).then_some("");
-        for body in empty.into_iter().chain(["{", "[]", "null", "7", "{} {}"]) {
+        let is_required = fixture.operation(route)["requestBody"]["required"] != false;
+        let absent = ["", "null"].into_iter().filter(|_| is_required);
+        for body in absent.chain(["{", "[]", "7", "{} {}"]) {
             fixture.assert_rejected(route, send(body.to_owned()), 400, "malformed").await;
         }
         let mut bodies = vec![];
