@@ -322,7 +322,10 @@ fn conversation(
     let kind = match source.kind {
         ConversationKind::Direct if members.len() > 2 => ConversationKind::Group,
         ConversationKind::Public if closed_team.is_some() => ConversationKind::Private,
-        kind => kind,
+        ConversationKind::Direct
+        | ConversationKind::Group
+        | ConversationKind::Private
+        | ConversationKind::Public => source.kind,
     };
     let name = name.unwrap_or_else(|| {
         if kind == ConversationKind::Direct {
