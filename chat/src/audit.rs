@@ -265,6 +265,11 @@ pub enum AuditAction {
         /// The account that the link is for.
         account: AccountId,
     },
+    /// An owner restored a private channel whose last member's account is deleted, and became its only member.
+    ChannelTakenOver {
+        /// That deleted account.
+        account: AccountId,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -333,6 +338,7 @@ impl AuditAction {
             | Self::UserRenamed { account, .. }
             | Self::ResetOpened { account }
             | Self::ResetMailed { account }
+            | Self::ChannelTakenOver { account }
             | Self::ResetRevoked { account }
             | Self::SecondFactorRemoved { account }
             | Self::Bot { bot: account, .. }
@@ -464,12 +470,14 @@ impl State {
         entry.index.max(id.saturating_add(is_kept.into()))
     }
 
-    /// Whether an undo has restored this deleted channel at `index` or later.
+    /// Whether the undo at `index`, or a later one, has restored this deleted channel.
     #[must_use]
     pub fn was_restored_since(&self, channel: ConversationId, index: u64) -> bool {
         let restored =
             AuditAction::UndoPeriodEnded { subject: Subject::Channel(channel), discarded: false };
-        self.audit.after(Bound::Included(&index)).any(|(_, it)| it.action == restored)
+        // The audit log does not name an abandoned channel.
+        self.tombstones.members_at(index).next().is_some()
+            || self.audit.after(Bound::Included(&index)).any(|(_, it)| it.action == restored)
     }
 
     /// Appends to the audit log, and evicts the oldest entry if it is full.

@@ -31,6 +31,7 @@ use crate::{
     persistent_map::Map,
     rejection::Rejection,
     state::State,
+    undo::Subject,
 };
 
 /// Channels.
@@ -164,13 +165,14 @@ impl State {
         id: ConversationId,
     ) -> Option<Event> {
         if self.leaving_abandons(account, id) {
-            self.record_members_at_deletion(entry, id);
+            self.record_members(entry, id);
             self.abandon_channel(entry, account, id);
             let index = entry.index;
             return Some(Event::ChannelDeleted { index, conversation: id, private: true });
         }
         self.remove_bots_from(entry, account, id);
         let was_member = self.end_membership(account, id);
+        self.withdraw_if_unauthorized(Subject::ChannelRetention(id));
         if was_member && self.delete_if_abandoned(id) {
             self.tombstones.add_member(entry.index, account);
             let index = entry.index;

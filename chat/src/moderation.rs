@@ -13,6 +13,7 @@ use crate::{
     permissions::ChannelPermission,
     rejection::Rejection,
     state::State,
+    undo::Subject,
 };
 
 /// A request to add or remove a channel moderator.
@@ -162,6 +163,7 @@ impl State {
         for moderator in moderators {
             channel.moderators.insert(moderator, ());
         }
+        self.withdraw_if_unauthorized(Subject::ChannelRetention(id));
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
     }

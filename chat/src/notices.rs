@@ -193,6 +193,19 @@ impl State {
         exclusions.map(|(_, it)| it.time_us).max()
     }
 
+    /// The log time at which an account last left a channel.
+    pub(crate) fn last_noticed_leave_us(
+        &self,
+        id: ConversationId,
+        account: AccountId,
+    ) -> Option<u64> {
+        let notices = entries_of(&self.notices.in_channels, id).map(|(_, it)| it);
+        notices
+            .filter(|it| it.by == account && it.kind == NoticeKind::Left)
+            .map(|it| it.time_us)
+            .max()
+    }
+
     /// A channel's notices, oldest first.
     ///
     /// # Errors

@@ -28,9 +28,9 @@ impl State {
     /// may still invite. A used reset link stays, to answer retries.
     pub(crate) fn revoke_links_by(&mut self, issuer: AccountId) {
         self.revoke_unmanaged_secrets(issuer);
-        self.withdraw_changes_by(issuer, |state, subject| {
-            !state.is_active(issuer) || state.check_may_undo(issuer, subject).is_err()
-        });
+        for subject in self.changes_by(issuer) {
+            self.withdraw_if_unauthorized(subject);
+        }
         if self.level >= LEVEL_7 {
             self.drop_links_by(issuer, !self.can_invite(issuer));
         }
@@ -38,7 +38,9 @@ impl State {
 
     /// Revokes the links and pending changes of an account whose password was reset, because a thief may have created them.
     pub(crate) fn revoke_links_after_reset(&mut self, issuer: AccountId) {
-        self.withdraw_changes_by(issuer, |_, _| true);
+        for subject in self.changes_by(issuer) {
+            self.undo.withdraw(subject);
+        }
         if self.level >= LEVEL_14 {
             self.drop_links_by(issuer, true);
         }

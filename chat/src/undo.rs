@@ -299,36 +299,42 @@ impl State {
         id: u64,
         name: Option<&str>,
     ) -> ExecResult {
-        let Pending { action, by: requester, .. } = self.visible_pending(by, id)?;
-        self.check_may_undo(by, action.subject())?;
-        // Admins do not learn of an abandoned channel, and a member must not be able to flood the audit log.
-        let is_audited = !self.is_last_leaver(by, action.subject());
+        let pending @ Pending { action, .. } = self.visible_pending(by, id)?;
+        let subject = action.subject();
+        self.check_may_undo(by, subject)?;
+        let (is_abandoned, is_own) = (self.is_abandoned(subject), self.is_last_leaver(by, subject));
+        let heir = self.needs_heir(&pending).then_some((entry, by));
         if let Delayed::DeleteChannel { channel, private, is_default } = action {
-            // Otherwise a member could remove the others, delete their own account, and leave nothing to undo. An owner
-            // could have exported the channel anyway.
-            let needs_heir = self.is_abandoned(action.subject()) && self.is_deleted(requester);
-            let heir = needs_heir.then_some((entry, by));
             self.restore_channel(channel, name, (private, is_default), heir)?;
+            if is_abandoned {
+                self.record_members(entry, channel);
+            }
         } else if name.is_some() {
             return Err(Rejection::NameInvalid);
         }
-        self.undo.withdraw(action.subject());
-        if is_audited {
-            self.audit_ending(entry, by, action.subject(), false);
+        self.undo.withdraw(subject);
+        // Admins do not learn of a leaver's own undo, and a member must not be able to flood the audit log.
+        if heir.is_some() {
+            self.audit(entry, by, AuditAction::ChannelTakenOver { account: pending.by });
+        } else if !is_own {
+            self.audit_ending(entry, by, subject, false);
         }
         Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
     }
 
-    /// Withdraws the selected changes of settings that an account has requested, because a thief may have held it.
-    /// Deleted channels need a decision about their names and members, so they stay pending.
-    pub(crate) fn withdraw_changes_by(
-        &mut self,
-        account: AccountId,
-        select: impl Fn(&Self, Subject) -> bool,
-    ) {
+    /// The settings whose pending change this account has requested. A deleted channel is none.
+    pub(crate) fn changes_by(&self, account: AccountId) -> Vec<Subject> {
         let own = self.undo.pending.iter().filter(|(_, it)| it.by == account).map(|(it, _)| *it);
-        let changes = own.filter(|it| !matches!(it, Subject::Channel(_)) && select(self, *it));
-        for subject in changes.filter(|_| self.has_safe_defaults()).collect::<Vec<_>>() {
+        own.filter(|it| self.has_safe_defaults() && !matches!(it, Subject::Channel(_))).collect()
+    }
+
+    /// Withdraws the pending change of a setting if its author could no longer make it. A team that gets rid of a thief
+    /// or a hostile moderator must not lose its messages a week later.
+    pub(crate) fn withdraw_if_unauthorized(&mut self, subject: Subject) {
+        let by = self.undo.pending.get(&subject).filter(|_| self.has_safe_defaults());
+        if by.is_some_and(|it| {
+            !self.is_active(it.by) || self.check_may_undo(it.by, subject).is_err()
+        }) {
             self.undo.withdraw(subject);
         }
     }

@@ -38,8 +38,8 @@ export class PendingActions {
   /** @param {import('../types/frames.js').Frame} frame */
   receive({ type, channel }) {
     if (type === 'resync' || type === 'channel_deleted' || (type === 'channel' && (channel.member || this.app.team.is_mine))) this.load();
-    // A suspension or a demotion withdraws that person's pending changes.
-    else if ((type === 'person' || type === 'account') && this.items.length > 0) this.load();
+    // A suspension, a demotion or a removal withdraws that person's pending changes.
+    else if (['person', 'account', 'member'].includes(type) && this.items.length > 0) this.load();
   }
 
   /** @param {string} action @param {string} label */

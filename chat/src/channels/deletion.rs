@@ -36,7 +36,7 @@ pub(crate) struct Tombstones {
     /// Names of deleted public channels. A name is dropped when its deletion leaves the audit log.
     pub(crate) names: Map<ConversationId, Name>,
     /// Members at the time of deletion, by the index of the deleting entry, and likewise the guests who knew a deleted
-    /// account, and the bots that left with their manager. At most [`TOMBSTONE_MEMBERS_MAX`].
+    /// account, the bots that left with their manager, and those who returned to an abandoned channel. At most [`TOMBSTONE_MEMBERS_MAX`].
     pub(crate) members: Map<(u64, AccountId), ()>,
 }
 
@@ -62,7 +62,7 @@ impl State {
         self.check_channel_permission(by, ChannelPermission::Delete, id)?;
         self.check_deleted_channels()?;
         let private = self.conversation_known(id).is_private_channel();
-        self.record_members_at_deletion(entry, id);
+        self.record_members(entry, id);
         // Admins read the audit log, and must not learn the name of a private channel from it.
         if !private {
             self.tombstones.names.insert(id, Name::new(name));
@@ -73,8 +73,8 @@ impl State {
         Ok((CommandResponse::ChannelDeleted { conversation: id }, Some(event)))
     }
 
-    /// Records the accounts that are to receive the event of a channel's deletion.
-    pub(crate) fn record_members_at_deletion(&mut self, entry: Entry, id: ConversationId) {
+    /// Records a channel's members for the event of its deletion or return.
+    pub(crate) fn record_members(&mut self, entry: Entry, id: ConversationId) {
         for member in self.member_ids(id).collect::<Vec<_>>() {
             self.tombstones.add_member(entry.index, member);
         }

@@ -31,11 +31,14 @@ impl State {
         if is_needed { self.remove_from_invites(id) } else { 0 }
     }
 
-    /// Keeps a suspended person from returning to their private channels with a new account.
+    /// Keeps a suspended person from returning to their private channels with a new account. People often leave those
+    /// on their last day, so the channels that they have left since an invite was made count too.
     pub(crate) fn withdraw_invites_after_suspension(&mut self, account: AccountId) {
         if self.has_safe_defaults() && !self.is_bot(account) {
-            self.withdraw_channels(|state, _, id| {
-                state.is_member(account, id) && state.conversation_known(id).is_private_channel()
+            self.withdraw_channels(|state, invite, id| {
+                state.conversation_known(id).is_private_channel()
+                    && (state.is_member(account, id)
+                        || invite.created_us < state.last_noticed_leave_us(id, account))
             });
         }
     }

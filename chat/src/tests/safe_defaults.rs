@@ -11,12 +11,15 @@ use super::{
     bots::{alert, with_bot},
     files::{attach, upload_file},
     kit::{PHC, World, create, join},
-    team::{create_private, invite, open_reset, register_by, remove_member, set_role, suspend},
+    team::{
+        change_moderator, create_private, invite, open_reset, register_by, remove_member, set_role,
+        suspend,
+    },
     undo::{discard, ops_keeps, pending, rejection, request, undo, undo_within},
 };
 use crate::{
-    Action, Body, Change, CommandResponse, ConversationId, Event, Registration, Rejection, Reset,
-    RetentionPolicy, Role, Setting, SystemAction, TeamAction,
+    Action, AuditAction, Body, Change, CommandResponse, ConversationId, Event, Registration,
+    Rejection, Reset, RetentionPolicy, Role, Setting, SystemAction, TeamAction,
     guests::GuestTerms,
     limits::{DAY_US, GROUP_DMS_MAX, LEVEL_18, LEVEL_19, SECOND_US},
     undo::{DELETED_CHANNELS_MAX, Subject, UNDO_WITHIN_US_DEFAULT},
@@ -134,6 +137,19 @@ fn a_pending_change_is_withdrawn_when_its_author_loses_the_account_or_the_permis
     }
 }
 
+#[test]
+fn a_pending_retention_is_withdrawn_when_its_author_stops_being_a_moderator() {
+    for action in [remove_member("ops", "mia"), change_moderator("ops", "mia", false)] {
+        let (mut world, _) = ops_at(LEVEL_19);
+        must(&mut world, "mia", ops_keeps(RetentionPolicy::For { within_us: 5 * SECOND_US }));
+        must(&mut world, "mia", change_moderator("ops", "max", true));
+        must(&mut world, "anna", leave("ops"));
+        assert_eq!(pending(&world, "max").len(), 1);
+        must(&mut world, "max", action);
+        assert_eq!(pending(&world, "max"), []);
+    }
+}
+
 fn reset_password(world: &mut World, user: &str) {
     must(world, "olga", open_reset(user, [7; 32]));
     let (id, token_hash) = (world.request(), world.token());
@@ -166,6 +182,7 @@ fn the_last_member_and_owners_can_undo_the_deletion_that_leaving_causes() {
 
         must(&mut world, undoer, undo(id));
         assert_eq!(Vec::from_iter(world.state.member_ids(ops)), [world.id("mia")]);
+        assert!(world.state.was_restored_since(ops, world.state.applied()));
         assert_eq!(world.state.files.len(), 1);
         assert_eq!(world.state.audit.len() - audited, usize::from(undoer == "olga"));
         assert_sound(&world);
@@ -184,6 +201,9 @@ fn the_last_channels_of_a_deleted_account_wait_for_an_owner() {
     let id = waiting.iter().find(|it| it.subject == Subject::Channel(ops)).unwrap().id;
     must(&mut restored, "olga", undo(id));
     assert_eq!(Vec::from_iter(restored.state.member_ids(ops)), [world.id("olga")]);
+    let audited = restored.state.audit.values().next_back().unwrap().action;
+    assert_eq!(audited, AuditAction::ChannelTakenOver { account: world.id("mia") });
+    assert!(waiting.iter().all(|it| it.needs_heir));
     assert_sound(&restored);
 
     run_for(&mut world, 6 * DAY_US);
@@ -272,6 +292,16 @@ fn a_suspension_closes_the_links_to_private_channels_only() {
 }
 
 #[test]
+fn a_suspension_closes_the_links_that_are_older_than_the_persons_leaving() {
+    let (mut world, _) = ops_at(LEVEL_19);
+    must(&mut world, "anna", invite(1, 20, &["ops"]));
+    must(&mut world, "max", leave("ops"));
+    must(&mut world, "anna", invite(2, 20, &["ops"]));
+    must(&mut world, "adam", suspend("max", true));
+    assert_eq!(opened_by_links(&world, [1, 2]), [false, true]);
+}
+
+#[test]
 fn the_rise_closes_the_links_that_are_older_than_a_removal_or_suspension() {
     for (actor, action) in [("mia", remove_member("ops", "max")), ("adam", suspend("max", true))] {
         let (mut world, _) = ops_at(LEVEL_18);
@@ -326,6 +356,18 @@ fn an_incoming_webhook_refuses_posts_until_the_undo_and_ends_with_its_channel() 
     must(&mut world, "olga", delete_channel("ops"));
     run_for(&mut world, 8 * DAY_US);
     assert!(!works(&world, hook));
+}
+
+#[test]
+fn a_webhook_works_after_an_undo_even_if_its_manager_is_suspended() {
+    let (mut world, ops, _, hook) = with_bot(true);
+    raise(&mut world.state, LEVEL_19);
+    must(&mut world, "mia", add_member("ops", "olga"));
+    let id = request(&mut world, "olga", delete_channel("ops"));
+    must(&mut world, "olga", suspend("adam", true));
+    must(&mut world, "olga", undo(id));
+    with_token(&mut world, hook, alert(ops)).unwrap();
+    assert_sound(&world);
 }
 
 #[test]

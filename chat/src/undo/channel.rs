@@ -164,7 +164,7 @@ impl State {
         let returning = self.returning_members(id, private);
         if let Some((_, heir)) = heir {
             self.check_conversation_limit(heir)?;
-        } else if private && returning.is_empty() {
+        } else if private && !self.has_active_person(&returning) {
             return Err(Rejection::ChannelAbandoned);
         }
 
@@ -196,12 +196,16 @@ impl State {
         Ok(())
     }
 
-    /// The former members who are active and have room, in ascending order. A bot returns to a private channel only
-    /// with its manager.
+    fn has_active_person(&self, accounts: &[AccountId]) -> bool {
+        accounts.iter().any(|it| self.is_active(*it) && !self.is_bot(*it))
+    }
+
+    /// The former members who have room, in ascending order. A bot returns to a private channel only with its manager.
+    /// Below level 19, suspended accounts do not return.
     fn returning_members(&self, id: ConversationId, private: bool) -> Vec<AccountId> {
         let can_return = |account: AccountId| {
             self.undo.members.contains_key(&(id, account))
-                && self.is_active(account)
+                && (self.has_safe_defaults() || self.is_active(account))
                 && self.check_conversation_limit(account).is_ok()
         };
         let has_manager =

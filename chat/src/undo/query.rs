@@ -31,6 +31,8 @@ pub struct PendingView {
     pub within_us: Option<u64>,
     /// Whether it deletes a private channel because `by` has left it as its last member.
     pub is_abandoned: bool,
+    /// Whether that member's account is deleted, so that the owner who undoes it becomes the only member.
+    pub needs_heir: bool,
     /// Whether the reader may undo it.
     pub may_undo: bool,
 }
@@ -79,7 +81,7 @@ impl State {
     }
 
     /// Whoever may make a change may also undo it, except that any owner may restore a private channel.
-    pub(crate) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
+    pub(super) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
         match subject {
             Subject::Channel(_) if self.has_role(by, Role::Owner) => Ok(()),
             Subject::Channel(_) if self.is_last_leaver(by, subject) && !self.is_guest(by) => Ok(()),
@@ -95,6 +97,12 @@ impl State {
 
     pub(super) fn is_abandoned(&self, subject: Subject) -> bool {
         matches!(subject, Subject::Channel(id) if self.undo.abandoned.contains_key(&id))
+    }
+
+    /// Whether the owner who undoes this becomes the channel's only member. Otherwise a member could remove the others,
+    /// delete their own account, and leave nothing to undo.
+    pub(super) fn needs_heir(&self, pending: &Pending) -> bool {
+        self.is_abandoned(pending.action.subject()) && self.is_deleted(pending.by)
     }
 
     /// Whether the subject is a channel that was deleted because this account has left it.
@@ -129,7 +137,7 @@ impl State {
     fn pending_view(
         &self,
         reader: AccountId,
-        Pending { id, by, due_us, action, .. }: Pending,
+        pending @ Pending { id, by, due_us, action, .. }: Pending,
     ) -> PendingView {
         let (channel, within_us) = match action {
             Delayed::DeleteChannel { channel, private, .. } => {
@@ -152,6 +160,7 @@ impl State {
             channel: channel.and_then(|id| Some(self.channel_at(id)?.name.clone())),
             within_us,
             is_abandoned: self.is_abandoned(action.subject()),
+            needs_heir: self.needs_heir(&pending),
             may_undo: self.check_may_undo(reader, action.subject()).is_ok(),
         }
     }

@@ -29,7 +29,7 @@ async function retentionIsWithdrawn(ann) {
   await ann.at("retention").selectOption("2592000");
   await ann.at("confirm-dialog").getByText(/can be undone until .* erased from all disks by/).waitFor();
   await ann.confirm();
-  await ann.at("pending-action").getByText("shortened message retention to 30 days").waitFor();
+  await ann.at("pending-action").getByText("is shortening message retention to 30 days").waitFor();
   assert.equal(await ann.at("retention").inputValue(), "forever");
   await ann.at("undo").click();
   await ann.at("pending-action").waitFor({ state: "detached" });

@@ -40,5 +40,5 @@ async fn a_retention_waits_a_removal_closes_links_and_the_last_member_can_return
     let hint = format!("to undo it, run: chatctl admin undo {id}");
     assert!(left.contains("was deleted") && left.contains(&hint), "{left}");
     bob.expect(0, &["admin", "undo", id]);
-    assert!(bob.expect(0, &["history", "#board"]).contains("the budget"));
+    assert!(bob.expect(0, &["read", "#board"]).contains("the budget"));
 }

@@ -33,6 +33,9 @@ pub struct PendingAction {
     /// Whether it deletes a private channel because `by` was its last member, and has left.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub last_member_left: bool,
+    /// Whether that member's account is deleted, so that the owner who undoes it becomes the only member.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undo_joins: bool,
     /// Whether the caller may undo it.
     pub may_undo: bool,
 }

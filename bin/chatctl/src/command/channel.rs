@@ -35,7 +35,7 @@ pub(crate) enum ChannelCommand {
     /// Join a channel
     #[command(after_help = "Example:\n  chatctl channel join general")]
     Join { name: ChannelName },
-    /// Leave a channel; if you are the last member of a private one, it is deleted, which you can undo
+    /// Leave a channel; a private one is deleted with its last member, who can undo that during the undo period
     #[command(after_help = "Example:\n  chatctl channel leave general")]
     Leave { name: ChannelName },
     /// Add a user or a bot to a channel

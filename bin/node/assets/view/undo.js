@@ -5,6 +5,7 @@ import { hasUndoLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
 import { kept, within } from './audit.js';
+import { confirm } from './dialogs.js';
 import { button, field, input, openForm } from './forms.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -18,6 +19,7 @@ import { button, field, input, openForm } from './forms.js';
  * @property {string} until
  * @property {string} [erased_by]
  * @property {boolean} [last_member_left]
+ * @property {boolean} [undo_joins]
  * @property {boolean} may_undo
  */
 
@@ -76,7 +78,7 @@ export class PendingList {
       'li',
       { class: 'card scheduled', 'data-testid': 'pending-action' },
       h('p', {}, h('b', {}, describe(this.app, item))),
-      h('p', { class: 'muted' }, t('undo.until', { time: date(until) }), ' ', erasedBy && t('undo.erased', { time: date(erasedBy) })),
+      h('p', { class: 'muted' }, t('undo.until', { time: date(until) }), ' ', !isDeletion && `${t('undo.effective')} `, erasedBy && t('undo.erased', { time: date(erasedBy) })),
       item.may_undo && h('div', { class: 'acts' }, button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () => undoAction(this.app, item, () => this.load()))),
     );
   }
@@ -89,7 +91,8 @@ function describe(app, { action, by, channel, period, last_member_left: isAbando
 }
 
 /** @param {App} app @param {Pending} item @param {() => Promise<void>} [reload] */
-export async function undoAction(app, { id }, reload = () => app.pending.load()) {
+export async function undoAction(app, { id, undo_joins: joins }, reload = () => app.pending.load()) {
+  if (joins && !(await confirm({ title: t('undo.restore'), text: t('undo.take_over'), act: t('undo.restore') }))) return;
   const send = async (/** @type {{name?: string}} */ body) => {
     await app.api.call('POST', `/v1/undo/${id}`, body);
     app.toast(t('undo.done'));

@@ -75,7 +75,8 @@ fn consequences(name: &str, unread: u64, erase: bool) -> String {
     };
     format!(
         "Deleting the account {name}:\n  {unread}\n  {own}\n  You will leave all channels and be logged out \
-         everywhere.\n  The username {name} can never be registered again. This cannot be undone."
+         everywhere.\n  Private channels in which you are the last member are deleted. During the undo period, an \
+         owner can restore and read them.\n  The username {name} can never be registered again. This cannot be undone."
     )
 }
 

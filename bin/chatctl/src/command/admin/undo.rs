@@ -78,7 +78,13 @@ fn describe(output: &Output, pending: &PendingAction) -> String {
         .erased_by
         .as_ref()
         .map(|time| format!(", erased by {}", output.time_with_offset(time)));
-    format!("{what} at {}{}", output.time_with_offset(&pending.until), erased.unwrap_or_default())
+    let joins = if pending.undo_joins {
+        "; that account is deleted, so an undo makes you its only member, and the audit log says so"
+    } else {
+        ""
+    };
+    let until = output.time_with_offset(&pending.until);
+    format!("{what} at {until}{}{joins}", erased.unwrap_or_default())
 }
 
 /// Formats an undo period as `--undo-within` takes it.

@@ -215,7 +215,7 @@ export const TEAM = {
   'account.delete.title': 'Dein Konto löschen',
   'account.delete.read': 'Du hast keine ungelesenen Nachrichten.',
   'account.delete.unread': { one: '{n} Nachricht ist ungelesen. Du verlierst den Zugriff darauf.', other: '{n} Nachrichten sind ungelesen. Du verlierst den Zugriff darauf.' },
-  'account.delete.what': 'Du wirst auf allen Geräten abgemeldet und aus allen Kanälen entfernt. Dein Benutzername kann nie wieder verwendet werden. Das kann nicht rückgängig gemacht werden.',
+  'account.delete.what': 'Du wirst auf allen Geräten abgemeldet und aus allen Kanälen entfernt. Private Kanäle, deren letztes Mitglied du bist, werden gelöscht; während der Frist zum Rückgängigmachen kann ein Eigentümer sie wiederherstellen und lesen. Dein Benutzername kann nie wieder verwendet werden. Das kann nicht rückgängig gemacht werden.',
   'account.delete.stays': 'Deine Nachrichten bleiben unter dem Namen „gelöschtes Konto“ sichtbar, sofern du sie nicht ebenfalls löschst.',
   'account.delete.erase': 'Auch alle meine Nachrichten löschen',
   'account.delete.password': 'Dein Passwort',

@@ -215,7 +215,7 @@ export const TEAM = {
   'account.delete.title': 'Delete your account',
   'account.delete.read': 'You have no unread messages.',
   'account.delete.unread': { one: '{n} message is unread. You will lose access to it.', other: '{n} messages are unread. You will lose access to them.' },
-  'account.delete.what': 'You will be signed out on all devices and removed from all channels. Your username can never be used again. This cannot be undone.',
+  'account.delete.what': 'You will be signed out on all devices and removed from all channels. Private channels in which you are the last member are deleted; during the undo period, an owner can restore and read them. Your username can never be used again. This cannot be undone.',
   'account.delete.stays': 'Your messages stay visible under the name “deleted user”, unless you delete them too.',
   'account.delete.erase': 'Also delete all my messages',
   'account.delete.password': 'Your password',

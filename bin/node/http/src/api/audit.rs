@@ -73,7 +73,8 @@ pub(crate) struct AuditEntry {
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
     /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private`,
-    /// `device_snapshots`, `rename_user`, `mail_reset` or `move_identity` (with the suspended account in `user`).
+    /// `device_snapshots`, `rename_user`, `mail_reset`, `take_over_channel` (with the deleted account in `user`) or
+    /// `move_identity` (with the suspended account in `user`).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -233,9 +234,9 @@ impl AuditEntry {
             AuditAction::FileLimitsSet { limits } => self.with_file_retention(limits.keep),
             AuditAction::ChannelRetentionSet { keep, .. } => self.with_channel_retention(keep),
             AuditAction::UndoPeriodEnded { subject, discarded } => {
-                let act = if discarded { "discard" } else { "undo" };
-                Self { act, action: Some(action_name(subject)), ..self }
+                self.with_undo(subject, discarded)
             }
+            AuditAction::ChannelTakenOver { .. } => Self { act: "take_over_channel", ..self },
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..self },
             AuditAction::ChannelSet { .. } => Self { act: "channel", ..self },
             AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..self },
@@ -259,6 +260,11 @@ impl AuditEntry {
 
     fn with_invite(self, act: &'static str, invite: chat::InviteId) -> Self {
         Self { act, invite: Some(invite.to_string()), ..self }
+    }
+
+    fn with_undo(self, subject: chat::undo::Subject, discarded: bool) -> Self {
+        let act = if discarded { "discard" } else { "undo" };
+        Self { act, action: Some(action_name(subject)), ..self }
     }
 
     fn with_file_retention(self, keep: FileRetention) -> Self {

@@ -150,14 +150,26 @@ pub(super) struct PendingAction {
     /// True if it deletes a private channel because `by` was its last member, and has left; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     last_member_left: bool,
+    /// True if that member's account is deleted, so that the owner who undoes it becomes the only member; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    undo_joins: bool,
     /// Whether you may undo it.
     may_undo: bool,
 }
 
 impl PendingAction {
     pub(super) fn new(view: PendingView, erase_within_us: u64) -> Self {
-        let PendingView { id, subject, by, due_us, channel, within_us, is_abandoned, may_undo } =
-            view;
+        let PendingView {
+            id,
+            subject,
+            by,
+            due_us,
+            channel,
+            within_us,
+            is_abandoned,
+            needs_heir,
+            may_undo,
+        } = view;
         Self {
             id: id.to_string(),
             action: action_name(subject),
@@ -168,6 +180,7 @@ impl PendingAction {
             erased_by: (subject != Subject::UndoPeriod)
                 .then(|| rfc3339(due_us.saturating_add(erase_within_us))),
             last_member_left: is_abandoned,
+            undo_joins: needs_heir,
             may_undo,
         }
     }

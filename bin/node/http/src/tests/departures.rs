@@ -31,7 +31,9 @@ async fn a_report_counts_the_changed_invites_and_has_the_pending_deletion() {
     assert_eq!([&left["channel_deleted"], &left["pending"]["last_member_left"]], [true, true]);
     assert_eq!(node.get("/v1/undo", &ann).await.json["items"], json!([left["pending"]]));
     let undo = format!("POST /v1/undo/{}", left["pending"]["id"].as_str().unwrap());
+    let (mut socket, _) = node.follow(&ann, None).await;
     node.write(&ann, &undo, json!({})).await;
+    assert_eq!(recv_frame(&mut socket).await["change"], "joined");
     let unreported = node.post("/v1/channels/board/leave", &ann, json!({})).await;
     assert_eq!(unreported.status, StatusCode::NO_CONTENT);
 }

@@ -1,6 +1,6 @@
 //! Pending actions: listing them, undoing them, and ending their period on a full disk.
 
-use chat::{RequestId, TeamAction, limits::LEVEL_16, normalize, undo::PendingView};
+use chat::{Rejection, RequestId, TeamAction, limits::LEVEL_16, normalize, undo::PendingView};
 
 use super::account::validate_new_name;
 use crate::service::{Caller, Kind, RequestContext, ServiceError, context::page_size};
@@ -57,7 +57,15 @@ impl RequestContext {
     ) -> Result<(), ServiceError> {
         let name = name.map(|name| validate_new_name(normalize::name(name, '#'))).transpose()?;
         self.check_undo_loads(caller, request, id).await?;
-        self.execute_team_action(caller, request, TeamAction::Undo { id, name }).await?;
+        let undone = self.execute_team_action(caller, request, TeamAction::Undo { id, name }).await;
+        undone.map_err(|error| {
+            if error.code != Rejection::ChannelExists.code() {
+                return error;
+            }
+            let hint =
+                format!("restore it under another name: `chatctl admin undo {id} --name NAME`");
+            ServiceError { hint, ..error }
+        })?;
         // A role change can commit between the check and the undo, and no command of level 15 makes the two atomic. Each
         // repair changes somebody's access, so that is left to an owner.
         for obstacle in self.read_untracked(chat::State::rollback_obstacles) {
