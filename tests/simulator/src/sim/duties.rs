@@ -124,7 +124,9 @@ impl World {
             return self.act_under_wrong_clocks(id);
         }
         self.subscribe_clients(id)?;
-        self.plan_messages(id)?;
+        if !self.workload.awaits_set_up {
+            self.plan_messages(id)?;
+        }
         self.script_commands().iter().try_for_each(|command| self.propose_unawaited(id, command))
     }
 

@@ -32,7 +32,8 @@ impl World {
     /// Proposes a command through this node if one is due. There are none after the faults have ended.
     pub(super) fn generated_tick(&mut self, id: NodeId) -> Checked {
         let now_us = WALL_EPOCH_US + self.queue.now().0;
-        let due = self.generated.as_mut().filter(|it| !self.is_healed && it.next_us <= now_us);
+        let is_active = !self.is_healed && !self.workload.awaits_set_up;
+        let due = self.generated.as_mut().filter(|it| is_active && it.next_us <= now_us);
         let (Some(generated), Some(process)) = (due, &self.nodes[&id].process) else {
             return Ok(());
         };
