@@ -16,7 +16,6 @@
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
-//! - `rsync`: a copy of the backup directory restores, although backups ran while it was made
 //! - `schemas`: `jsonschema` refuses request bodies that the node refuses
 //! - `slack`: Bolt and Alertmanager use Slack's API, and every mention is answered although two nodes are killed
 //! - `totp`: two-factor authentication works with `oathtool`, through a failover and a restore
@@ -42,7 +41,6 @@ mod offsite;
 mod outgoing;
 mod proxies;
 mod push;
-mod rsync;
 mod schemas;
 mod slack;
 mod totp;

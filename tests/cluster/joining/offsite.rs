@@ -1,5 +1,7 @@
 //! Off-site backups on real nodes, against a mock of S3.
 
+mod providers;
+
 use std::{
     fs,
     io::{Read as _, Write as _},
@@ -161,12 +163,7 @@ async fn deleted_text_leaves_the_bucket_and_damage_is_skipped_and_repaired() {
     finds(&owner, &["offsite_not_deleting"]).await;
     assert_eq!(a.fetch(&format!("{url} --list")).1.matches(" UTC").count(), 3);
 
-    // A new setting begins without the summary of older indexes, so those objects stay for a day.
     s3.set_fault(|_| None);
-    let day_ago = std::time::SystemTime::now() - std::time::Duration::from_hours(25);
-    first
-        .iter()
-        .for_each(|key| fs::File::open(s3.dir().join(key)).unwrap().set_modified(day_ago).unwrap());
     let before = data_keys(&s3);
     a.turn_on(&s3, "").await;
     eventually("the first backup is gone", async || {

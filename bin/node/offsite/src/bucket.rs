@@ -2,6 +2,7 @@
 //! DELETEs and `ListObjectsV2`. Requests go one at a time, on the calling thread.
 
 use std::{
+    cell::Cell,
     pin::pin,
     time::{Duration, Instant},
 };
@@ -11,7 +12,10 @@ use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};
 use md5::{Digest as _, Md5};
 use outbound::Transfer;
-use rusty_s3::{S3Action as _, UrlStyle, actions::ListObjectsV2};
+use rusty_s3::{
+    S3Action as _, UrlStyle,
+    actions::{ListObjectsV2, ListObjectsV2Response},
+};
 use serde::{Deserialize, Serialize};
 use tokio::{
     runtime::{Builder, Runtime},
@@ -20,8 +24,7 @@ use tokio::{
 use url::Url;
 
 use crate::{
-    Credentials, Error, Id, Listed, Listing, Location, Store, credentials::VALUE_BYTES_MAX,
-    diagnosis, store::put_verified,
+    Credentials, Error, Listed, Listing, Location, Store, credentials::VALUE_BYTES_MAX, diagnosis,
 };
 
 /// A signature must be valid only when its request begins.
@@ -35,9 +38,8 @@ const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// The objects in one folder. A store of 10 TB has fewer.
 const LISTED_MAX: usize = 1_000_000;
-/// The test objects grow from the first size until one takes this long, or has the second.
-const TRIAL_BYTES: [usize; 2] = [64 << 10, 16 << 20];
-const TRIAL_TIME: Duration = Duration::from_secs(1);
+const LIST_ELEMENT: &str = "ListBucketResult";
+const AMAZON_NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";
 
 /// A prefix in a bucket, and the means to use it.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -65,15 +67,6 @@ pub struct Bucket<'a> {
     pub bytes_per_s: Option<u64>,
     /// Ends the present request once it returns true.
     pub is_cancelled: &'a dyn Fn() -> bool,
-}
-
-/// The result of [`Bucket::trial`].
-#[derive(Debug)]
-pub struct Trial {
-    /// The speed of the upload.
-    pub bytes_per_s: u64,
-    /// The reason why the test object is still there.
-    pub not_deleted: Option<Error>,
 }
 
 impl Bucket<'_> {
@@ -110,38 +103,22 @@ impl Bucket<'_> {
         })
     }
 
-    /// Lists, writes, reads and deletes a test object. With `measures`, larger ones follow.
-    ///
-    /// # Errors
-    /// Anything but the deletion fails.
-    pub fn trial(&self, measures: bool) -> Result<Trial, Error> {
-        // Some servers create a missing bucket at the first write.
-        self.list("test/")?;
-        let mut bytes = TRIAL_BYTES[0];
-        loop {
-            // Random bytes, because a link may compress.
-            let mut contents = vec![0; bytes];
-            crate::fill_random(&mut contents);
-            let (key, contents) = (format!("test/{}", Id::random()), Bytes::from(contents));
-            let began = Instant::now();
-            if bytes == TRIAL_BYTES[0] {
-                put_verified(self, &key, &contents).inspect_err(|_| drop(self.delete(&key)))?;
-            } else {
-                self.put(&key, contents)?;
-            }
-            let (time, not_deleted) = (began.elapsed(), self.delete(&key).err());
-            if !measures || time >= TRIAL_TIME || bytes >= TRIAL_BYTES[1] {
-                let bytes_per_s = bytes as u128 * 1_000_000 / time.as_micros().max(1);
-                return Ok(Trial {
-                    bytes_per_s: bytes_per_s.try_into().unwrap_or(u64::MAX),
-                    not_deleted,
-                });
-            }
-            bytes *= 4;
-        }
+    /// Writes an object, and returns the time of the attempt that has succeeded.
+    pub(crate) fn timed_put(&self, key: &str, contents: Bytes) -> Result<Duration, Error> {
+        // A bucket with Object Lock requires this header.
+        let (key, md5) = (self.key(key), STANDARD.encode(Md5::digest(&contents)));
+        let mut action = self.bucket.put_object(Some(&self.credentials), &key);
+        action.headers_mut().insert("content-md5", md5.as_str());
+        let began = Cell::new(Instant::now());
+        let sign = || {
+            began.set(Instant::now());
+            action.sign(SIGNATURE_LIFETIME)
+        };
+        let response = self.send(&Method::PUT, &sign, Some((contents, &md5)), 0)?;
+        self.check(response, "write").map(|_| began.get().elapsed())
     }
 
-    /// Sends a request, and repeats it after a passing failure. `sign` returns its URL.
+    /// Sends a request, and repeats it after a passing failure. `sign` returns the URL for each attempt.
     fn send(
         &self,
         method: &Method,
@@ -188,7 +165,7 @@ impl Bucket<'_> {
         response: Response<Bytes>,
         action: &'static str,
     ) -> Result<Response<Bytes>, Error> {
-        if response.status().is_success() {
+        if response.status().is_success() && diagnosis::code(&response).is_none() {
             return Ok(response);
         }
         Err(diagnosis::cause(&response, action, self.bucket.region()))
@@ -201,6 +178,11 @@ impl Bucket<'_> {
 
 fn may_pass(result: &Result<Response<Bytes>, outbound::Error>) -> bool {
     match result {
+        // A server that fails after it has sent the status puts its error into the body, or ends that early.
+        Ok(response) if response.status().is_success() => {
+            let is_cut = |text: &str| text.matches(LIST_ELEMENT).count() == 1;
+            diagnosis::code(response).is_some() || str::from_utf8(response.body()).is_ok_and(is_cut)
+        }
         Ok(response) => {
             matches!(response.status().as_u16(), 408 | 429 | 500 | 502..=504)
                 || diagnosis::code(response) == Some("RequestTimeout")
@@ -209,6 +191,14 @@ fn may_pass(result: &Result<Response<Bytes>, outbound::Error>) -> bool {
             matches!(error, outbound::Error::Transport { .. } | outbound::Error::Dns { .. })
         }
     }
+}
+
+/// The library requires Amazon's XML namespace, but Google has its own, and some servers name none.
+fn parse_list(body: &[u8]) -> Option<ListObjectsV2Response> {
+    let (_, root) = str::from_utf8(body).ok()?.split_once(&format!("<{LIST_ELEMENT}"))?;
+    let (_, rest) = root.split_once('>')?;
+    ListObjectsV2::parse_response(&format!("<{LIST_ELEMENT} xmlns=\"{AMAZON_NAMESPACE}\">{rest}"))
+        .ok()
 }
 
 /// A missing bucket, or a proxy's page, is not a missing object.
@@ -232,9 +222,7 @@ impl Store for Bucket<'_> {
             }
             let response = self.send(&Method::GET, &|| action.sign(SIGNATURE_LIFETIME), None, 0)?;
             let response = self.check(response, "list")?;
-            let page = str::from_utf8(response.body())
-                .ok()
-                .and_then(|it| ListObjectsV2::parse_response(it).ok());
+            let page = parse_list(response.body());
             let not_s3 = || Error::NotS3("no list of objects".to_owned());
             let (page, now) = (page.ok_or_else(not_s3)?, diagnosis::date(&response));
             count += (page.contents.len() + page.common_prefixes.len()).max(1);
@@ -274,17 +262,7 @@ impl Store for Bucket<'_> {
     }
 
     fn put(&self, key: &str, contents: Bytes) -> Result<(), Error> {
-        // A bucket with Object Lock requires this header.
-        let (key, md5) = (self.key(key), STANDARD.encode(Md5::digest(&contents)));
-        let mut action = self.bucket.put_object(Some(&self.credentials), &key);
-        action.headers_mut().insert("content-md5", md5.as_str());
-        let response = self.send(
-            &Method::PUT,
-            &|| action.sign(SIGNATURE_LIFETIME),
-            Some((contents, &md5)),
-            0,
-        )?;
-        self.check(response, "write").map(drop)
+        self.timed_put(key, contents).map(drop)
     }
 
     fn delete(&self, key: &str) -> Result<(), Error> {

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use crate::{
     Error, Index, IndexName, Kind, SeriesKey, Store,
     series::{self, Series},
+    store::read_confirmed,
 };
 
 /// The backups of one series.
@@ -49,20 +50,30 @@ impl Catalog {
             }));
         }
         let (mut choices, mut newest, mut is_forked) = (Vec::<Choice>::new(), None::<Index>, false);
+        let (mut date, mut failure) = (None, None);
         for &name in series.indexes.iter().rev() {
             let is_surplus =
                 newest.as_ref().is_some_and(|it| name.number < it.floor && !it.keeps(name));
             if is_surplus && !with_surplus && choices.iter().any(|it| it.is_restorable) {
                 continue;
             }
-            let Some(index) = Index::read(store, key, name)? else {
-                choices.push(Choice {
-                    name,
-                    description: "its index is damaged or forged".to_owned(),
-                    is_restorable: false,
-                });
-                continue;
-            };
+            let control = || series::indexes(store, &key.series()).map(drop);
+            let index =
+                match read_confirmed(&name.key(key), || Index::read(store, key, name), control) {
+                    Ok(Some(index)) => index,
+                    Ok(None) => {
+                        choices.push(Choice::broken(name, "damaged or forged"));
+                        continue;
+                    }
+                    Err(Error::Unreadable(_, cause)) => {
+                        choices.push(Choice::broken(name, &format!("unreadable: {cause}")));
+                        failure = Some(*cause);
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                };
+            date =
+                date.or_else(|| (index.kind != Kind::Partial).then_some((index.time, index.entry)));
             choices.extend(Choice::of(&index, &series));
             let newest = newest.get_or_insert_with(|| index.clone());
             // A failover leaves an index that was never committed, but that has no later data.
@@ -71,12 +82,20 @@ impl Catalog {
                 || is_ahead
                 || series::is_forked(newest, index.previous.into_iter());
         }
+        // If nothing can be read, the cause is more likely a permission than corruption.
+        if let Some(error) = failure.filter(|_| newest.is_none()) {
+            return Err(error);
+        }
         let doubt = if is_forked {
             Some(
                 "two clusters have written these backups, because disks were cloned or rolled back",
             )
-        } else if has_newer(store, key, &others)? {
-            Some("this place has newer backups that belong to another recovery key")
+        } else if let Some(date) = date {
+            others
+                .iter()
+                .map(|it| doubt_of(store, it, date))
+                .find_map(Result::transpose)
+                .transpose()?
         } else {
             None
         };
@@ -125,6 +144,10 @@ impl Catalog {
 }
 
 impl Choice {
+    fn broken(name: IndexName, problem: &str) -> Self {
+        Self { name, description: format!("its index is {problem}"), is_restorable: false }
+    }
+
     fn of(index: &Index, series: &Series) -> Option<Self> {
         let missing = index.objects().filter(|it| !series.has(it)).count();
         let time = Timestamp::from_second(index.time).unwrap_or_default().strftime("%F %T UTC");
@@ -153,17 +176,28 @@ impl Choice {
     }
 }
 
-/// Whether another series has a more recent index. The times are not authentic, so they only cause a question.
-fn has_newer(store: &dyn Store, key: &SeriesKey, others: &[String]) -> Result<bool, Error> {
-    let age_s = |series: &String| {
-        Ok::<_, Error>(
-            store.list(&format!("{series}/index/"))?.objects.iter().filter_map(|it| it.age_s).min(),
-        )
-    };
-    for other in others {
-        if age_s(other)?.zip(age_s(&key.series())?).is_some_and(|(other, own)| other <= own) {
-            return Ok(true);
+/// Compares the newest backup of another series with `date`, a time and an entry. The store's own times are useless,
+/// because a copy resets them. Those in the other indexes are not authentic, so they only cause a question.
+fn doubt_of(
+    store: &dyn Store,
+    other: &str,
+    date: (i64, u64),
+) -> Result<Option<&'static str>, Error> {
+    for name in series::indexes(store, other)?.into_iter().rev() {
+        match Index::claimed_date(store, &format!("{other}/index/{name}.json")) {
+            Ok(None) => {}
+            Ok(Some(newest)) => {
+                return Ok((newest >= date).then_some(
+                    "this place has newer backups that belong to another recovery key",
+                ));
+            }
+            Err(error) if error.may_be_of_object() || matches!(error, Error::Damaged(_)) => {
+                return Ok(Some(
+                    "this place has backups of another recovery key, which may be newer",
+                ));
+            }
+            Err(error) => return Err(error),
         }
     }
-    Ok(false)
+    Ok(None)
 }

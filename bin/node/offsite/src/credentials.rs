@@ -1,14 +1,23 @@
 //! A bucket's credentials, and the files in which people keep them.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
+use configparser::ini::{Ini, IniDefault};
 use serde::{Deserialize, Serialize};
 
 /// The longest id, secret or region.
 pub(crate) const VALUE_BYTES_MAX: usize = 256;
-const ID: &str = "aws_access_key_id";
-const SECRET: &str = "aws_secret_access_key";
-const REGION: &str = "region";
+/// The names that the AWS CLI, providers' downloads, rclone and s3cmd use, as [`plain_name`] spells them.
+const ID: &[&str] = &["awsaccesskeyid", "accesskeyid", "accesskey"];
+const SECRET: &[&str] = &["awssecretaccesskey", "secretaccesskey", "awssecretkey", "secretkey"];
+const REGION: &[&str] = &["awsregion", "awsdefaultregion", "region"];
+const SESSION_TOKEN: &[&str] = &["awssessiontoken", "awssecuritytoken", "sessiontoken"];
+
+/// The values of a profile or a table's row, by their plain names.
+type Values = BTreeMap<String, String>;
 
 /// An access key.
 #[derive(Clone, Deserialize, Eq, PartialEq, Serialize)]
@@ -37,85 +46,126 @@ impl Credentials {
         Ok(Self { id: check("access key id", id)?, secret: check("secret access key", secret)? })
     }
 
-    /// Reads a file in the format of `~/.aws/credentials`, or with the same names as environment variables. Returns
-    /// the key, and the region if the file names one.
+    /// Reads a provider's CSV file, an INI file such as `~/.aws/credentials`, or environment variables. Returns the key,
+    /// and the region if the file names one. Other values are ignored.
     ///
     /// # Errors
-    /// A line is not understood, or the file has no key or several. The message quotes no line.
+    /// The file has no key, several, or a temporary one. The message quotes no line.
     pub fn parse(bytes: &[u8]) -> Result<(Self, Option<String>), String> {
-        let mut profiles = profiles(&crate::decode_text(bytes)?)?;
-        let mut values = match (profiles.remove("default"), profiles.len()) {
-            (Some(default), _) => default,
-            (None, 0 | 1) => profiles.into_values().next().unwrap_or_default(),
-            (None, _) => return Err("it has several profiles, and none is [default]".to_owned()),
+        let lines = crate::lines(&crate::decode_text(bytes)?);
+        let values = match rows(&lines.join("\n")) {
+            Some(rows) if rows.len() > 1 => {
+                return Err("it has several access keys: keep only the row of one".to_owned());
+            }
+            Some(mut rows) => rows.pop_first().unwrap_or_default(),
+            None => profile(&lines)?,
         };
-        if values.contains_key("aws_session_token") {
+        if get(&values, SESSION_TOKEN).is_some() {
             return Err(
                 "it has a session token, which expires: use a permanent access key".to_owned()
             );
         }
-        let mut take = |name: &str| values.remove(name).map(|it| unquoted(&it).to_owned());
-        let (Some(id), Some(secret)) = (take(ID), take(SECRET)) else {
-            return Err(format!("it needs the lines `{ID} = …` and `{SECRET} = …`"));
+        let (Some(id), Some(secret)) = (get(&values, ID), get(&values, SECRET)) else {
+            return Err("it needs the lines `aws_access_key_id = …` and `aws_secret_access_key = …`, or a table with \
+                        the columns `Access key ID` and `Secret access key`"
+                .to_owned());
         };
-        Ok((Self::new(&id, &secret)?, take(REGION)))
+        Ok((Self::new(id, secret)?, get(&values, REGION).map(str::to_owned)))
     }
 }
 
-/// The values of each profile that has any.
-fn profiles(text: &str) -> Result<BTreeMap<String, BTreeMap<&'static str, String>>, String> {
-    let mut profiles = BTreeMap::<String, BTreeMap<_, String>>::new();
-    let (mut profile, mut open) = ("default".to_owned(), None);
-    for (line, number) in crate::lines(text).iter().zip(1..) {
-        let before = open.take();
-        if line.is_empty() || line.starts_with(['#', ';']) {
-            continue;
-        }
-        if let Some(name) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
-            name.trim().clone_into(&mut profile);
-            continue;
-        }
-        let values = profiles.entry(profile.clone()).or_default();
-        if let Some((name, value)) = assignment(line) {
-            if values.insert(name, value.to_owned()).is_some_and(|earlier| earlier != value) {
-                return Err(format!("line {number} sets {name} a second time"));
-            }
-            open = Some(name);
-        } else if let Some(name @ (ID | SECRET)) = before.filter(|_| is_continuation(line)) {
-            values.entry(name).or_default().push_str(line);
-            open = Some(name);
-        } else {
-            return Err(format!("line {number} is not `{ID} = …` or `{SECRET} = …`"));
-        }
-    }
-    Ok(profiles)
+fn plain_name(name: &str) -> String {
+    name.replace(|it: char| !it.is_ascii_alphanumeric(), "").to_ascii_lowercase()
 }
 
-fn assignment(line: &str) -> Option<(&'static str, &str)> {
-    let (name, value) = line.split_once('=')?;
-    let name = name.to_ascii_lowercase();
-    let mut prefixes = ["export ", "set ", "$env:", ""].into_iter();
-    let name = match prefixes.find_map(|prefix| name.strip_prefix(prefix))?.trim() {
-        ID => ID,
-        SECRET => SECRET,
-        REGION | "aws_region" | "aws_default_region" => REGION,
-        "aws_session_token" => "aws_session_token",
-        // The format of the `aws` program's own output.
-        "output" => "output",
-        _ => return None,
+fn get<'a>(values: &'a Values, names: &[&str]) -> Option<&'a str> {
+    names.iter().filter_map(|name| values.get(*name)).map(String::as_str).find(|it| !it.is_empty())
+}
+
+/// The rows that have an access key. Returns `None` unless the text is a table with a header for one. A file's name
+/// would not show that: Amazon's `rootkey.csv` was an INI file.
+fn rows(text: &str) -> Option<BTreeSet<Values>> {
+    b",;\t".iter().find_map(|delimiter| {
+        let mut reader = csv::ReaderBuilder::new();
+        reader
+            .delimiter(*delimiter)
+            .has_headers(false)
+            .flexible(true)
+            .buffer_capacity(VALUE_BYTES_MAX);
+        let mut records = reader.from_reader(text.as_bytes()).into_records().flatten();
+        let has = |header: &[String], names: &[&str]| {
+            header.iter().any(|it| names.contains(&it.as_str()))
+        };
+        let mut headers = records.by_ref().map(|it| Vec::from_iter(it.iter().map(plain_name)));
+        let header = headers.find(|it| has(it, ID) && has(it, SECRET))?;
+        let rows = records.map(|row| {
+            Values::from_iter(header.iter().cloned().zip(row.iter().map(|it| it.trim().to_owned())))
+        });
+        let is_key = |row: &Values| {
+            get(row, ID).is_some_and(|it| !ID.contains(&plain_name(it).as_str()))
+                && get(row, SECRET).is_some()
+        };
+        Some(rows.filter(is_key).collect())
+    })
+}
+
+/// The values of the default profile, or else of the only one with an access key.
+fn profile(lines: &[String]) -> Result<Values, String> {
+    let lines = Vec::from_iter(lines.iter().map(|line| assignment(line)));
+    if let Some(at) = lines.windows(2).position(|pair| is_wrapped(pair[0], pair[1])) {
+        return Err(format!(
+            "line {} may be the rest of line {}: join them, or remove it",
+            at + 2,
+            at + 1
+        ));
+    }
+    let mut syntax = IniDefault::default();
+    // The library would also cut a secret at a `#` within it.
+    syntax.enable_inline_comments = false;
+    let mut profiles = BTreeMap::new();
+    let sections = Ini::new_from_defaults(syntax).read(lines.join("\n"))?;
+    for (name, section) in BTreeMap::from_iter(sections) {
+        let value = |(name, text): (String, Option<String>)| {
+            Some((plain_name(&name), unquoted(&text?).to_owned()))
+        };
+        let values = Values::from_iter(BTreeMap::from_iter(section).into_iter().filter_map(value));
+        if get(&values, ID).is_some() {
+            profiles.insert(name, values);
+        }
+    }
+    match (profiles.remove("default"), profiles.len()) {
+        (Some(default), _) => Ok(default),
+        (None, 0 | 1) => Ok(profiles.into_values().next().unwrap_or_default()),
+        (None, _) => Err("it has several profiles, and none is [default]".to_owned()),
+    }
+}
+
+/// A line without a shell's keyword. A rule such as `=====` becomes empty.
+fn assignment(line: &str) -> &str {
+    let without = |keyword: &&str| {
+        let (start, rest) = line.split_at_checked(keyword.len())?;
+        start.eq_ignore_ascii_case(keyword).then_some(rest)
     };
-    Some((name, value.trim()))
+    let line = ["export ", "set ", "$env:"].iter().find_map(without).unwrap_or(line);
+    if line.starts_with(['=', ':']) { "" } else { line }
 }
 
-/// Whether a line is the rest of a value that was pasted with a line break.
-fn is_continuation(line: &str) -> bool {
-    let text = line.trim_matches(['"', '\'']).trim_end_matches('=');
-    text.bytes().all(|it| it.is_ascii_alphanumeric() || b"+/-_".contains(&it))
+/// Whether `next` may be the rest of a key that was pasted with a line break, or may as well be a note.
+fn is_wrapped(line: &str, next: &str) -> bool {
+    let name = line.split_once(['=', ':']).map(|(name, _)| plain_name(name)).unwrap_or_default();
+    let word = next.trim_end_matches(['"', '\'', '=']);
+    !line.starts_with(['#', ';'])
+        && [ID, SECRET].iter().any(|names| names.contains(&name.as_str()))
+        && word.bytes().all(|it| it.is_ascii_alphanumeric() || b"+/".contains(&it))
+        && !word.is_empty()
 }
 
+/// A value without its quotes, and without a comment after it.
 fn unquoted(value: &str) -> &str {
-    let mut quotes = ['"', '\''].into_iter();
-    quotes.find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(value)
+    let is_end = |rest: &str| rest.is_empty() || rest.trim_start().starts_with(['#', ';']);
+    let quoted = ['"', '\''].into_iter().find_map(|it| value.strip_prefix(it)?.split_once(it));
+    let parts = quoted.or_else(|| value.split_once(char::is_whitespace));
+    parts.filter(|(_, rest)| is_end(rest)).map_or(value, |(value, _)| value)
 }
 
 impl fmt::Debug for Credentials {

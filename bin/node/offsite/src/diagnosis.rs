@@ -33,13 +33,22 @@ pub(crate) fn cause(response: &Response<Bytes>, action: &'static str, own_region
     let ahead_s = date(response).map_or(0, |it| Timestamp::now().as_second() - it.as_second());
     let response =
         format!("status {}{}{code}", status.as_u16(), if code.is_empty() { "" } else { ", " });
-    let is_full =
-        ["Quota", "StorageFull", "InsufficientStorage"].iter().any(|it| code.contains(it))
-            || message.contains("cap exceeded");
+    let says = |words: &[&str]| {
+        words.iter().any(|it| code.to_ascii_lowercase().contains(it) || message.contains(it))
+    };
+    // Backblaze has caps on storage, downloads and transactions, and one error code for all.
+    let is_capped = code.contains("Quota") || says(&["cap exceeded"]);
+    let is_full = says(&["storagefull", "insufficientstorage"])
+        || (is_capped && action == "write" && !says(&["transaction"]));
+    let is_locked =
+        says(&["objectlock", "object lock", "locked", "retention", "worm", "underactivehold"]);
     match code {
         "NoSuchBucket" => Error::NoBucket,
         "InvalidAccessKeyId" => Error::AccessKey,
         _ if is_full || status == StatusCode::INSUFFICIENT_STORAGE => Error::Full,
+        _ if is_capped => Error::Capped,
+        "InvalidObjectState" => Error::Archived,
+        _ if is_locked && action == "delete" => Error::Locked,
         "" if !status.is_server_error() && region.is_none() => Error::NotS3(response),
         _ if status.is_server_error() => Error::Refused { action, response },
         _ if region.is_some() || code.contains("Region") || code.contains("Redirect") => {
@@ -48,6 +57,7 @@ pub(crate) fn cause(response: &Response<Bytes>, action: &'static str, own_region
         _ if message.contains("region") => Error::Region(None),
         "SignatureDoesNotMatch" => Error::Secret,
         _ if ahead_s.abs() > CLOCK_SKEW_S_MAX => Error::Clock(ahead_s),
+        _ if status == StatusCode::FORBIDDEN && action == "delete" => Error::NotDeletable,
         _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => {
             Error::Denied(action)
         }

@@ -46,6 +46,28 @@ pub enum OffsiteError {
          and deleting"
     )]
     Denied(&'static str),
+    /// A deletion is forbidden, and the server has not said why.
+    #[error(
+        "the provider forbids deleting objects: if the bucket has a retention lock, let the kept backups outlast it \
+         with --keep; otherwise, allow the credentials to delete"
+    )]
+    NotDeletable,
+    /// A retention lock protects an object.
+    #[error(
+        "the bucket's retention lock keeps objects until it expires: shorten it, or let the kept backups outlast it \
+         with --keep"
+    )]
+    Locked,
+    /// An object is in a storage class that cannot be read directly.
+    #[error(
+        "the provider has archived it: restore it there, and remove the bucket's rule that archives objects"
+    )]
+    Archived,
+    /// The account's downloads or requests are used up.
+    #[error(
+        "the account has reached its cap on downloads or requests: raise that at the provider, or wait until it is reset"
+    )]
+    Capped,
     /// The bucket has no space.
     #[error("the bucket is full: raise its quota, or keep fewer backups with --keep")]
     Full,
@@ -66,6 +88,9 @@ pub enum OffsiteError {
     /// An object of a backup is missing, or differs from its index.
     #[error("{0} is missing or damaged")]
     Damaged(String),
+    /// The store keeps failing to return this object, although it works otherwise.
+    #[error("{0} is unreadable")]
+    Unreadable(String, #[source] Box<Self>),
     /// An authentic index has a later format.
     #[error("the backups were written by a later release: install that")]
     Newer,
@@ -78,4 +103,20 @@ pub enum OffsiteError {
     /// The result is no longer needed.
     #[error("the transfer was interrupted")]
     Interrupted,
+}
+
+impl OffsiteError {
+    /// Whether the cause may be the one object of a request. Servers have no common response for corruption: some send
+    /// an error, and others close the connection.
+    pub(crate) const fn may_be_of_object(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable(outbound::Error::Transport { .. })
+                | Self::NotS3(_)
+                | Self::Denied(_)
+                | Self::Archived
+                | Self::Refused { .. }
+                | Self::Io(..)
+        )
+    }
 }

@@ -13,7 +13,10 @@ use ring::hmac;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::{Error, RecoveryKey, SeriesKey, Store, store::put_verified};
+use crate::{
+    Error, RecoveryKey, SeriesKey, Store,
+    store::{put_verified, read_confirmed},
+};
 
 pub(crate) const VERSION: u32 = 1;
 /// An index takes about 300 bytes per piece, so this covers a store of 10 TB.
@@ -164,6 +167,40 @@ impl Index {
         file.map_or(Ok(None), |file| Self::decode(&file, name, key))
     }
 
+    /// Returns the time and the entry that the index at `path` claims, unless it is partial. Without its series' key,
+    /// they are not authentic.
+    pub(crate) fn claimed_date(store: &dyn Store, path: &str) -> Result<Option<(i64, u64)>, Error> {
+        #[derive(Deserialize)]
+        struct File {
+            index: Claim,
+        }
+        #[derive(Deserialize)]
+        struct Claim {
+            kind: Kind,
+            time: i64,
+            entry: u64,
+        }
+        let file =
+            store.get(path, INDEX_BYTES_MAX)?.and_then(|it| serde_json::from_slice(&it).ok());
+        let File { index } = file.ok_or_else(|| Error::Damaged(path.to_owned()))?;
+        Ok((index.kind != Kind::Partial).then_some((index.time, index.entry)))
+    }
+
+    /// Downloads, verifies and decrypts one of its objects.
+    ///
+    /// # Errors
+    /// The object is missing, damaged or unreadable, or the store fails.
+    pub fn read_object(
+        &self,
+        store: &dyn Store,
+        key: &RecoveryKey,
+        object: &Object,
+    ) -> Result<Vec<u8>, Error> {
+        let series = key.series_key();
+        let control = || Self::read(store, &series, self.name).map(drop);
+        read_confirmed(&object.id.key(&series), || object.read(store, key), control)
+    }
+
     pub(crate) fn write(&self, store: &dyn Store, key: &SeriesKey) -> Result<(), Error> {
         let body = serde_json::to_vec(self).expect("an index has only strings as keys");
         put_verified(store, &self.name.key(key), &Self::sign(&body, key).into())
@@ -211,10 +248,7 @@ impl Object {
     }
 
     /// Downloads, verifies and decrypts the object.
-    ///
-    /// # Errors
-    /// It is missing or damaged, or the store fails.
-    pub fn read(&self, store: &dyn Store, key: &RecoveryKey) -> Result<Vec<u8>, Error> {
+    pub(crate) fn read(&self, store: &dyn Store, key: &RecoveryKey) -> Result<Vec<u8>, Error> {
         let series = key.series_key();
         let plaintext = self.ciphertext(store, &series)?.and_then(|it| key.decrypt(&it));
         plaintext.ok_or_else(|| Error::Damaged(self.id.key(&series)))

@@ -5,7 +5,7 @@
     reason = "the `age` program of stable distributions cannot read post-quantum keys yet"
 )]
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use age::{secrecy::ExposeSecret as _, x25519};
 use ring::hmac;
@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 const PREFIX: &str = "AGE-SECRET-KEY-1";
+/// The characters after the prefix, with the checksum.
+const BODY_CHARS: usize = 58;
 /// These bytes are part of the format.
 const MAC_LABEL: &[u8] = b"holdfast-offsite-index-v1";
 
@@ -36,20 +38,30 @@ impl RecoveryKey {
         Self(x25519::Identity::generate())
     }
 
-    /// Reads a key file, or a key that was typed or pasted. Comments, spaces, line breaks and case do not matter.
+    /// Finds the key in any text, by its prefix, its length and its checksum. Case, line breaks and signs within it do
+    /// not matter. A key in a comment counts only if there is no other.
     ///
     /// # Errors
-    /// The text is not exactly one key. The message does not quote it.
+    /// The text does not have exactly one key. The message does not quote it.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         let lines = crate::lines(&crate::decode_text(bytes)?);
-        let words =
-            lines.iter().filter(|it| !it.starts_with('#')).flat_map(|it| it.split_whitespace());
-        let text = String::from_iter(words).to_ascii_uppercase();
-        text.parse().map(Self).map_err(|_invalid| match text.matches(PREFIX).count() {
-            0 => format!("it is not a recovery key, which begins with {PREFIX}"),
-            1 => "it is mistyped or incomplete, or has other text beside it".to_owned(),
-            _ => "it has several keys: pass only the one of these backups".to_owned(),
-        })
+        let uncommented =
+            String::from_iter(lines.iter().filter(|it| !it.starts_with('#')).cloned());
+        let mut found = candidates(&uncommented);
+        if found.is_empty() {
+            found = candidates(&lines.concat());
+        }
+        let mut keys = found.iter().filter_map(|it| it.parse().ok());
+        match (keys.next(), keys.next()) {
+            (Some(key), None) => Ok(Self(key)),
+            (Some(_), Some(_)) => {
+                Err("it has several keys: pass only the one of these backups".to_owned())
+            }
+            (None, _) if found.is_empty() => {
+                Err(format!("it has no recovery key, which begins with {PREFIX}"))
+            }
+            (None, _) => Err("the key is mistyped or incomplete".to_owned()),
+        }
     }
 
     /// The key as `age` reads it.
@@ -70,6 +82,14 @@ impl RecoveryKey {
     pub(crate) fn decrypt(&self, ciphertext: &[u8]) -> Option<Vec<u8>> {
         age::decrypt(&self.0, ciphertext).ok()
     }
+}
+
+/// The parts of a text that begin like a key, in the spelling of `age`.
+fn candidates(text: &str) -> BTreeSet<String> {
+    let plain =
+        |text: &str| text.replace(|it: char| !it.is_ascii_alphanumeric(), "").to_ascii_uppercase();
+    let key = |rest: &str| PREFIX.chars().chain(rest.chars().take(BODY_CHARS)).collect();
+    plain(text).split(&plain(PREFIX)).skip(1).map(key).collect()
 }
 
 impl SeriesKey {

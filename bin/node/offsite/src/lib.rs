@@ -25,9 +25,10 @@ mod series;
 mod store;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 pub use self::{
-    bucket::{Bucket, Target, Trial},
+    bucket::{Bucket, Target},
     catalog::{Catalog, Choice},
     credentials::Credentials,
     error::OffsiteError as Error,
@@ -36,16 +37,18 @@ pub use self::{
     location::Location,
     round::{Backup, Round, StateWriter},
     store::{Copy, Listed, Listing, Store},
+    trial::Trial,
 };
 
 fn fill_random(bytes: &mut [u8]) {
     getrandom::fill(bytes).expect("the system has a random number generator");
 }
 
-/// Decodes a text file as editors and shells save it: in UTF-8, or in UTF-16 with a byte order mark.
+/// Decodes a text file as editors and shells save it: in UTF-8, or in UTF-16 with a byte order mark. Keys are ASCII, so
+/// notes in another encoding do no harm.
 fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
-    if is_malformed || text.contains('\0') {
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    if text.contains('\0') {
         return Err("it is not a text file in UTF-8 or UTF-16".to_owned());
     }
     Ok(text.into_owned())

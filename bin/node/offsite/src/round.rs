@@ -7,20 +7,32 @@
 //! - a round reuses only the pieces of its predecessor, and uploads that have followed that predecessor;
 //! - it deletes only after its index is committed, and only what was listed before it began. A later round can
 //!   therefore need none of that, however long this one is paused;
-//! - nothing is deleted while a retained index is unreadable, or after a second writer was seen.
+//! - nothing is deleted while a retained index is unreadable, or after a second writer was seen;
+//! - an object stays as long as a readable index has it, even one whose deletion was refused;
+//! - an outage or a download cap is never taken for damage, so it causes no second upload and drops no backup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use crate::{
     Error, Id, Index, IndexName, Kind, Object, Retained, SeriesKey, Store, StoredPiece,
     index::VERSION,
     series::{self, Series},
+    store::read_confirmed,
 };
 
 /// The size of a part of a restore point's own file.
 pub(crate) const PART_BYTES: usize = 16 << 20;
 /// An object that no index explains may belong to another uploader's round, so it stays for this long.
 pub(crate) const UNEXPLAINED_S: u64 = 24 * 3_600;
+/// A piece that cannot be read counts as damaged only while fewer than this are recorded. A link that breaks off large
+/// downloads would otherwise cause a full upload.
+pub(crate) const UNREADABLE_MAX: usize = 16;
+/// A rotation gives up on the indexes, or on the data, after this many refusals. It begins with the oldest, whose
+/// retention locks expire first.
+pub(crate) const REFUSALS_MAX: usize = 100;
 
 /// A round of one uploader.
 #[derive(Debug)]
@@ -30,6 +42,8 @@ pub struct Round {
     previous: Option<IndexName>,
     /// That index, or else the newest one before it that can be read.
     base: Option<Index>,
+    /// The unreadable indexes after `base`, up to `previous`.
+    skipped: Vec<IndexName>,
     series: Series,
     known: Known,
     /// The pieces that were uploaded since `previous`, also by rounds that have failed.
@@ -45,8 +59,8 @@ pub struct Round {
 struct Known {
     /// The predecessor of each authentic index.
     indexes: BTreeMap<IndexName, Option<IndexName>>,
-    /// The highest number of an index that has the object.
-    last_use: BTreeMap<Id, u64>,
+    /// The lowest and the highest number of an index that has the object.
+    uses: BTreeMap<Id, (u64, u64)>,
 }
 
 /// The contents of a new index.
@@ -70,8 +84,9 @@ impl Known {
     fn add(&mut self, index: &Index) {
         self.indexes.insert(index.name, index.previous);
         for object in index.objects() {
-            let last = self.last_use.entry(object.id).or_default();
-            *last = index.name.number.max(*last);
+            let number = index.name.number;
+            let (first, last) = self.uses.entry(object.id).or_insert((number, number));
+            (*first, *last) = (number.min(*first), number.max(*last));
         }
     }
 }
@@ -89,24 +104,38 @@ impl Round {
         earlier: Option<&Self>,
     ) -> Result<Self, Error> {
         let series = Series::list(store, key)?;
+        // Some servers answer 403 for a missing object, so only listed ones are read.
+        let read = |name: IndexName| {
+            if !series.indexes.contains(&name) {
+                return Ok(None);
+            }
+            match read_probing(store, key, &name.key(key), || Index::read(store, key, name)) {
+                Err(Error::Unreadable(..)) => Ok(None),
+                result => result,
+            }
+        };
         let older = series
             .indexes
             .iter()
             .rev()
             .filter(|it| previous.is_some_and(|own| it.number < own.number));
-        let mut bases = previous.iter().chain(older).map(|name| Index::read(store, key, *name));
-        let base = bases.find_map(Result::transpose).transpose()?;
+        let (mut base, mut skipped) = (None, Vec::new());
+        for &name in previous.iter().chain(older) {
+            base = read(name)?;
+            if base.is_some() {
+                break;
+            }
+            skipped.push(name);
+        }
+        skipped.reverse();
 
         let mut known = earlier.map(|it| it.known.clone()).unwrap_or_default();
-        known.indexes.retain(|name, _| series.indexes.contains(name));
-        known.last_use.retain(|id, _| series.data.contains_key(id));
-        previous.and_then(|name| known.indexes.remove(&name));
+        known.indexes.retain(|name, _| series.indexes.contains(name) && !skipped.contains(name));
+        known.uses.retain(|id, _| series.data.contains_key(id));
         base.iter().for_each(|base| known.add(base));
-        for name in &series.indexes {
-            let is_surplus =
-                base.as_ref().is_some_and(|it| name.number < it.floor && !it.keeps(*name));
-            if !is_surplus && !known.indexes.contains_key(name) {
-                Index::read(store, key, *name)?.inspect(|index| known.add(index));
+        for &name in series.indexes.iter().filter(|it| !skipped.contains(it)) {
+            if !known.indexes.contains_key(&name) {
+                read(name)?.inspect(|index| known.add(index));
             }
         }
 
@@ -117,6 +146,7 @@ impl Round {
             key: key.clone(),
             previous,
             base,
+            skipped,
             uploaded: uploaded.cloned().collect(),
             series,
             known,
@@ -156,19 +186,30 @@ impl Round {
         self.broken_pieces += before - self.reusable().len();
     }
 
-    /// Reads the reusable pieces that are due, and returns the damaged ones, at most `count_max`.
+    /// Reads the reusable pieces that are due, and adds the damaged ones to `damaged`, until that has `count_max`.
     ///
     /// # Errors
-    /// The store fails.
+    /// The store fails as a whole.
     pub fn verify(
         &self,
         store: &dyn Store,
         is_due: impl Fn(&Id) -> bool,
+        damaged: &mut Vec<Id>,
         count_max: usize,
-    ) -> Result<Vec<Id>, Error> {
-        let due = self.reusable().iter().map(|it| &it.object).filter(|it| is_due(&it.id));
-        let damaged = |it: &Object| Ok(it.ciphertext(store, &self.key)?.is_none().then_some(it.id));
-        due.map(damaged).filter_map(Result::transpose).take(count_max).collect()
+    ) -> Result<(), Error> {
+        for object in self.reusable().iter().map(|it| &it.object).filter(|it| is_due(&it.id)) {
+            if damaged.len() >= count_max {
+                break;
+            }
+            let read = || object.ciphertext(store, &self.key);
+            match read_probing(store, &self.key, &object.id.key(&self.key), read) {
+                Ok(Some(_)) => {}
+                Err(Error::Unreadable(..)) if damaged.len() >= UNREADABLE_MAX => break,
+                Ok(None) | Err(Error::Unreadable(..)) => damaged.push(object.id),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Encrypts and uploads a piece, and reads it back.
@@ -213,15 +254,16 @@ impl Round {
             retained.extend(&base.retained);
             retained.push(Retained { name: base.name, kind: base.kind });
         }
-        let unreadable = self.previous.filter(|name| !self.known.indexes.contains_key(name));
-        retained.extend(unreadable.map(|name| Retained { name, kind: Kind::Partial }));
+        // They may become readable again, and would then look like those of another cluster.
+        retained.extend(self.skipped.iter().map(|&name| Retained { name, kind: Kind::Partial }));
+        let oldest_skipped = self.skipped.first().map_or(0, |it| it.number);
         let mut index = Index {
             version: VERSION,
             series: self.key.series(),
             name: IndexName { number: self.number(), id: Id::random() },
             previous: self.previous,
             retained,
-            floor: self.base.as_ref().map_or(0, |it| it.floor),
+            floor: self.base.as_ref().map_or(oldest_skipped, |it| it.floor),
             conflict,
             kind,
             time,
@@ -243,6 +285,11 @@ impl Round {
     fn drop_surplus(&self, index: &mut Index, keep: usize) {
         let restorable = index.retained.iter().rev().filter(|it| it.kind != Kind::Partial);
         let mut readable = restorable.filter(|it| self.known.indexes.contains_key(&it.name));
+        // An archived backup can be brought back, so an unreadable one goes only when `keep` others have replaced it.
+        let is_unreadable = |it: &Retained| !self.known.indexes.contains_key(&it.name);
+        if readable.clone().count() + 1 < keep && index.retained.iter().any(is_unreadable) {
+            return;
+        }
         let oldest =
             readable.clone().take(keep.saturating_sub(1)).last().map_or(index.name, |it| it.name);
         let spared = readable
@@ -257,29 +304,81 @@ impl Round {
     /// Deletes the surplus indexes, and then the objects that no other needs. `index` must have been committed.
     ///
     /// # Errors
-    /// The store fails, or a retained index is unreadable.
+    /// The store fails, a retained index is unreadable, or some deletions were refused. The others are then done.
     pub fn rotate(&self, store: &dyn Store, index: &Index) -> Result<(), Error> {
         if index.kind == Kind::Partial || index.conflict {
             return Ok(());
         }
-        let mut spared = BTreeSet::new();
-        for Retained { name, .. } in &index.retained {
-            let unreadable = || Error::Damaged(name.key(&self.key));
-            self.known.indexes.get(name).ok_or_else(unreadable)?;
-            if name.number < index.floor {
-                let complete = Index::read(store, &self.key, *name)?.ok_or_else(unreadable)?;
-                spared.extend(complete.objects().map(|it| it.id));
-            }
+        if let Some(it) =
+            index.retained.iter().find(|it| !self.known.indexes.contains_key(&it.name))
+        {
+            return Err(Error::Damaged(it.name.key(&self.key)));
         }
-        let mut surplus =
-            self.series.indexes.iter().filter(|it| it.number < index.floor && !index.keeps(**it));
-        surplus.try_for_each(|name| store.delete(&name.key(&self.key)))?;
-        let mut unused =
-            self.series.data.iter().filter(|(id, listed)| match self.known.last_use.get(id) {
-                Some(number) => *number < index.floor && !spared.contains(id),
+        let mut deletion = Deletion { store, refusal: None, has_deleted: false };
+        let (surplus, mut remaining): (Vec<&IndexName>, Vec<_>) = self
+            .series
+            .indexes
+            .iter()
+            .partition(|it| it.number < index.floor && !index.keeps(**it));
+        remaining.extend(deletion.run(surplus, |name| name.key(&self.key))?);
+        let numbers = BTreeSet::from_iter(remaining.iter().map(|it| it.number));
+        let mut unused = Vec::from_iter(self.series.data.iter().filter(|(id, listed)| {
+            match self.known.uses.get(id) {
+                Some(&(first, last)) => {
+                    last < index.floor && numbers.range(first..=last).next().is_none()
+                }
                 None => listed.age_s > Some(UNEXPLAINED_S),
-            });
-        unused.try_for_each(|(id, _)| store.delete(&id.key(&self.key)))
+            }
+        }));
+        unused.sort_by_key(|(_, listed)| Reverse(listed.age_s));
+        deletion.run(unused, |(id, _)| id.key(&self.key))?;
+        match deletion.refusal {
+            // The credentials evidently may delete.
+            Some(Error::NotDeletable) if deletion.has_deleted => Err(Error::Locked),
+            refusal => refusal.map_or(Ok(()), Err),
+        }
+    }
+}
+
+/// Reads the object at `path`. Its control is a new object, which a later rotation deletes: a listing would also work
+/// under a download cap, or without the permission to read.
+fn read_probing<T>(
+    store: &dyn Store,
+    key: &SeriesKey,
+    path: &str,
+    read: impl Fn() -> Result<T, Error>,
+) -> Result<T, Error> {
+    read_confirmed(path, read, || Object::write(store, key, &[]).map(drop))
+}
+
+/// The deletions of one rotation, which continue after a refusal.
+struct Deletion<'a> {
+    store: &'a dyn Store,
+    /// The first refusal.
+    refusal: Option<Error>,
+    has_deleted: bool,
+}
+
+impl Deletion<'_> {
+    /// Deletes objects in this order, and returns those that remain.
+    fn run<T>(&mut self, objects: Vec<T>, key: impl Fn(&T) -> String) -> Result<Vec<T>, Error> {
+        let mut remaining = Vec::new();
+        for object in objects {
+            if remaining.len() < REFUSALS_MAX {
+                match self.store.delete(&key(&object)) {
+                    Ok(()) => {
+                        self.has_deleted = true;
+                        continue;
+                    }
+                    Err(error @ (Error::Locked | Error::NotDeletable | Error::Refused { .. })) => {
+                        self.refusal.get_or_insert(error);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            remaining.push(object);
+        }
+        Ok(remaining)
     }
 }
 

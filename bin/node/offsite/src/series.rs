@@ -14,9 +14,7 @@ pub(crate) struct Series {
 impl Series {
     pub(crate) fn list(store: &dyn Store, key: &SeriesKey) -> Result<Self, Error> {
         // An index is written after its objects, so those of each listed one are in the second listing.
-        let indexes = store.list(&format!("{}/index/", key.series()))?.objects.into_iter();
-        let indexes =
-            indexes.filter_map(|it| it.name.strip_suffix(".json")?.parse().ok()).collect();
+        let indexes = indexes(store, &key.series())?;
         let data = store.list(&format!("{}/data/", key.series()))?.objects.into_iter();
         let data =
             data.filter_map(|it| Some((it.name.strip_suffix(".age")?.parse().ok()?, it))).collect();
@@ -26,6 +24,12 @@ impl Series {
     pub(crate) fn has(&self, object: &Object) -> bool {
         self.data.get(&object.id).is_some_and(|it| it.bytes == object.bytes)
     }
+}
+
+/// Lists the indexes in a series' folder.
+pub(crate) fn indexes(store: &dyn Store, series: &str) -> Result<BTreeSet<IndexName>, Error> {
+    let listed = store.list(&format!("{series}/index/"))?.objects.into_iter();
+    Ok(listed.filter_map(|it| it.name.strip_suffix(".json")?.parse().ok()).collect())
 }
 
 /// The folders of the other series in the same prefix.

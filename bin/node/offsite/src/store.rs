@@ -65,6 +65,26 @@ pub(crate) fn put_verified(store: &dyn Store, key: &str, contents: &Bytes) -> Re
         .ok_or(Error::ReadBack)
 }
 
+/// Runs `read`, which reads the object `key`, and tells a bad object from an outage. The error is
+/// [`Error::Unreadable`] only if `control`, a request for something else, succeeds between two failures.
+pub(crate) fn read_confirmed<T>(
+    key: &str,
+    read: impl Fn() -> Result<T, Error>,
+    control: impl FnOnce() -> Result<(), Error>,
+) -> Result<T, Error> {
+    match read() {
+        Err(error) if error.may_be_of_object() => control()?,
+        result => return result,
+    }
+    read().map_err(|error| {
+        if error.may_be_of_object() {
+            Error::Unreadable(key.to_owned(), error.into())
+        } else {
+            error
+        }
+    })
+}
+
 /// A directory into which a prefix was copied. It is only read.
 #[derive(Debug)]
 pub struct Copy(pub PathBuf);

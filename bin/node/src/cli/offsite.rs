@@ -49,9 +49,13 @@ impl From<offsite::Error> for NodeError {
                 let problem = "it is missing, or differs from its index".to_owned();
                 engine::file_error::FileError::Damaged { path: key.into(), problem }.into()
             }
-            Error::Refused { .. } | Error::ReadBack | Error::Io(..) | Error::Interrupted => {
-                Self::Failed(text)
-            }
+            Error::Refused { .. }
+            | Error::Unreadable(..)
+            | Error::Archived
+            | Error::Capped
+            | Error::ReadBack
+            | Error::Io(..)
+            | Error::Interrupted => Self::Failed(text),
             Error::NotS3(_)
             | Error::NoBucket
             | Error::Region(_)
@@ -59,6 +63,8 @@ impl From<offsite::Error> for NodeError {
             | Error::Secret
             | Error::Clock(_)
             | Error::Denied(_)
+            | Error::NotDeletable
+            | Error::Locked
             | Error::Full
             | Error::TooManyObjects(_)
             | Error::Newer

@@ -7,8 +7,8 @@
 //! An entry is encoded as in a backup file. A piece is named by the SHA-256 of the whole file, so `sha256sum` can
 //! verify it, and the same entries always give the same file.
 //!
-//! rsync, rclone and restic copy such files cheaply, so the node needs no client for object stores. Pieces are cut by
-//! index range and not by content, because the state shows which ranges are unchanged without reading them.
+//! Pieces are cut by index range and not by content, because the state shows which ranges are unchanged without reading
+//! them.
 
 #![warn(clippy::indexing_slicing)]
 

@@ -23,8 +23,17 @@ fn credentials_are_read_in_every_usual_form() {
     for text in [
         "[default]\naws_access_key_id = AKIA1\naws_secret_access_key = se/cr+et==\n",
         "# Backups\n[other]\naws_access_key_id=x\n\n[default]\naws_secret_access_key=se/cr+et==\naws_access_key_id=AKIA1\n",
-        "[backups]\naws_access_key_id = AKIA1\naws_secret_access_key = se/c\nr+et==\n",
-        "aws_access_key_id =\nAKIA1\naws_secret_access_key = \"se/cr+et==\n\"\n",
+        "[backups]\naws_access_key_id = AKIA1\naws_secret_access_key = se/cr+et==\n---\n",
+        "Bucket\n======\n[default]\nrole_arn = arn:aws:iam::1:role/r\n[b]\nendpoint_url = https://s3\n\
+         aws_access_key_id = AKIA1\naws_secret_access_key = se/cr+et== ; new\n\nthanks\n",
+        "[default]\naws_access_key_id=AKIA1\naws_secret_access_key=se/cr+et==\n[t]\naws_session_token=x\n",
+        "TZ=UTC\nAWS_ACCESS_KEY_ID=AKIA1 # note\nAWS_SECRET_ACCESS_KEY='se/cr+et==' # note\nAWS_SESSION_TOKEN=\n",
+        "[remote]\ntype = s3\naccess_key_id = AKIA1\nsecret_access_key = se/cr+et==\n",
+        "AWSAccessKeyId=AKIA1\nAWSSecretKey=se/cr+et==\n",
+        "URL: https://s3/b\nAccess key ID: AKIA1\nSecret access key: se/cr+et==\n",
+        "Access key ID,Secret access key\nAKIA1,se/cr+et==\n",
+        "Backups;;\nUser name;Secret Access Key;Access Key Id\n\"a;b\";\"se/cr+et==\"; AKIA1\n;;\n",
+        "Access key ID\tSecret access key\nAKIA1\tse/cr+et==\n",
         "export AWS_ACCESS_KEY_ID='AKIA1'\nexport AWS_SECRET_ACCESS_KEY=\"se/cr+et==\"\n",
         "$Env:AWS_ACCESS_KEY_ID=\"AKIA1\"\nset AWS_SECRET_ACCESS_KEY=se/cr+et==\n",
     ] {
@@ -35,6 +44,8 @@ fn credentials_are_read_in_every_usual_form() {
     let with_region =
         Credentials::parse(b"AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\nAWS_REGION=eu-1");
     assert_eq!(with_region.unwrap().1.unwrap(), "eu-1");
+    let with_signs = Credentials::parse(b"# Schl\xfcssel\naccess_key = a\nsecret_key = b#c;d:e");
+    assert_eq!(with_signs.unwrap().0, Credentials::new("a", "b#c;d:e").unwrap());
 }
 
 #[test]
@@ -42,12 +53,14 @@ fn unclear_credentials_are_refused_without_quoting_them() {
     let pair = "aws_access_key_id = hunter2\naws_secret_access_key = hunter2";
     for (text, problem) in [
         (String::new(), "it needs the lines"),
-        ("Access key ID,Secret access key\nhunter2,hunter2".to_owned(), "line 1 is not"),
+        ("Access key ID,Secret access key\nhunter2,hunter2\na,b".to_owned(), "several access keys"),
+        ("Access key ID,Secret access key,Session token\na,b,hunter2".to_owned(), "expires"),
+        ("Access key ID,Secret access key\nhunter2,".to_owned(), "it needs the lines"),
         (format!("[a]\n{pair}\n[b]\n{pair}"), "several profiles"),
-        (format!("{pair}\naws_secret_access_key = other"), "line 3 sets"),
-        (format!("{pair}\nendpoint_url = https://hunter2"), "line 3 is not"),
+        (format!("{pair}\nhunter2=="), "line 3 may be the rest of line 2"),
+        (format!("{pair}\n[hunter2"), "line 3"),
         (format!("{pair}\naws_session_token = hunter2"), "expires"),
-        (format!("{pair} # hunter2"), "without spaces"),
+        (format!("{pair} hunter2"), "without spaces"),
         (format!("{pair}\0"), "not a text file"),
     ] {
         let error = Credentials::parse(text.as_bytes()).unwrap_err();
@@ -60,11 +73,20 @@ fn unclear_credentials_are_refused_without_quoting_them() {
 #[test]
 fn a_recovery_key_survives_pasting_but_no_typo() {
     let key = RecoveryKey::generate();
-    let text = key.expose();
+    let (text, other) = (key.expose(), RecoveryKey::generate().expose());
     let (start, end) = text.split_at(40);
-    for pasted in
-        [format!("# created: today\n{text}\n"), format!(" {start}\n{}\n", end.to_lowercase())]
-    {
+    for pasted in [
+        format!("# created: today\n{text}\n"),
+        format!(" {start}\n{}\n", end.to_lowercase()),
+        format!("Recovery key: {text}."),
+        format!("https://s3.example.org/b/p\n{text}\nAKIA1\n"),
+        format!(
+            "This is your recovery key:\n\n  {text}\n\nIt is the only key to these backups\n{text}\n"
+        ),
+        format!("> {}\n> {end}\n", start.replace('-', "\u{2011}")),
+        format!("# {text}\n"),
+        format!("# {other}\n{text}\n"),
+    ] {
         for bytes in as_saved(&pasted) {
             assert_eq!(RecoveryKey::parse(&bytes).unwrap().series_key(), key.series_key());
         }
@@ -75,7 +97,8 @@ fn a_recovery_key_survives_pasting_but_no_typo() {
     );
     for (text, problem) in [
         (typo, "mistyped"),
-        (format!("{text}\n{text}"), "several"),
+        (start.to_owned(), "incomplete"),
+        (format!("{text}\n{other}"), "several"),
         ("age1q".to_owned(), "begins with"),
     ] {
         assert!(RecoveryKey::parse(text.as_bytes()).unwrap_err().contains(problem));

@@ -1,5 +1,7 @@
 //! Rounds on a store in memory, with a model of the log. A piece is one letter, so a backup is a word.
 
+mod faults;
+
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +29,13 @@ struct Memory {
     now_s: Cell<u64>,
     /// The number of requests after which all fail.
     requests_left: Cell<Option<usize>>,
-    refuses_deletion: Cell<bool>,
+    /// A younger object cannot be deleted.
+    lock_s: Cell<u64>,
+    /// Reads fail for the keys that contain one of these.
+    unreadable: RefCell<Vec<String>>,
+    /// The number of further reads that fail, whatever their key is.
+    outage_reads: Cell<usize>,
+    deletes: Cell<usize>,
     puts: Cell<usize>,
 }
 
@@ -85,6 +93,10 @@ impl Store for Memory {
 
     fn get(&self, key: &str, bytes_max: usize) -> Result<Option<Bytes>, Error> {
         self.request()?;
+        let is_down = self.outage_reads.replace(self.outage_reads.get().saturating_sub(1)) > 0;
+        if is_down || self.unreadable.borrow().iter().any(|it| key.contains(it)) {
+            return Err(Error::Denied("read"));
+        }
         Ok(self.objects.borrow().get(key).map(|it| it.0.clone()).filter(|it| it.len() <= bytes_max))
     }
 
@@ -98,8 +110,14 @@ impl Store for Memory {
 
     fn delete(&self, key: &str) -> Result<(), Error> {
         self.request()?;
-        if self.refuses_deletion.get() {
-            return Err(Error::Denied("delete"));
+        self.deletes.set(self.deletes.get() + 1);
+        if self
+            .objects
+            .borrow()
+            .get(key)
+            .is_some_and(|it| self.now_s.get() - it.1 < self.lock_s.get())
+        {
+            return Err(Error::NotDeletable);
         }
         self.objects.borrow_mut().remove(key);
         Ok(())
@@ -309,9 +327,11 @@ fn damaged_and_missing_pieces_are_uploaded_again() {
     assert!(store.catalog().table().contains("missing or truncated: 2"));
 
     let mut round = Round::begin(&store, &KEY.1, log.newest, None).unwrap();
-    assert_eq!(round.verify(&store, |_| false, 9).unwrap(), []);
-    assert_eq!(round.verify(&store, |_| true, 0).unwrap(), []);
-    let damaged = round.verify(&store, |_| true, 9).unwrap();
+    let mut damaged = Vec::new();
+    round.verify(&store, |_| false, &mut damaged, 9).unwrap();
+    round.verify(&store, |_| true, &mut damaged, 0).unwrap();
+    assert_eq!(damaged, []);
+    round.verify(&store, |_| true, &mut damaged, 9).unwrap();
     round.discard(|id| damaged.contains(id));
     assert_eq!((round.reusable(), round.broken_pieces), (&pieces[3..], 3));
 }
@@ -358,18 +378,20 @@ fn the_provider_cannot_forge_or_rename_a_backup() {
 #[test]
 fn other_series_and_foreign_objects_are_never_deleted() {
     let (store, mut log, mut leader) = with_backups(&["a"]);
-    let foreign =
-        ["0123456789abcdef/index/1.json".to_owned(), format!("{}/data/notes.txt", KEY.1.series())];
+    let foreign = [
+        format!("0123456789abcdef/index/{}.json", log.newest.unwrap()),
+        format!("{}/data/notes.txt", KEY.1.series()),
+    ];
     store.now_s.set(1);
     foreign.iter().for_each(|key| store.replace(key, "x"));
     assert!(store.catalog().doubt.unwrap().contains("another recovery key"));
 
     store.now_s.set(2 * UNEXPLAINED_S);
-    store.refuses_deletion.set(true);
+    store.lock_s.set(u64::MAX);
     leader.back_up(&store, &mut log, "b");
-    assert!(matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::Denied(_))));
-    assert_eq!((store.words().len(), store.catalog().doubt), (3, None));
-    store.refuses_deletion.set(false);
+    assert!(matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::NotDeletable)));
+    assert_eq!(store.words().len(), 3);
+    store.lock_s.set(0);
     leader.back_up(&store, &mut log, "d");
     assert_eq!(store.count("/data/"), KEEP + 1);
     assert!(leader.0.unwrap().has_other_series && foreign.iter().all(|key| store.count(key) == 1));

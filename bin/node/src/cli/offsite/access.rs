@@ -27,7 +27,8 @@ pub(crate) struct BucketOptions {
     /// Put the bucket's name into the host name of requests, as some providers require.
     #[arg(long)]
     virtual_host: bool,
-    /// A file with `aws_access_key_id` and `aws_secret_access_key`, in place of the prompts.
+    /// A file with the access key, in place of the prompts: the provider's CSV, or one with `aws_access_key_id` and
+    /// `aws_secret_access_key`.
     #[arg(long, value_name = "FILE")]
     credentials_file: Option<PathBuf>,
 }

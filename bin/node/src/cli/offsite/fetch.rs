@@ -9,6 +9,7 @@
 //! - the restore point gets its name last, and a repeated command keeps the pieces that are whole.
 
 use std::{
+    collections::BTreeSet,
     fs,
     io::Write as _,
     path::{Path, PathBuf},
@@ -20,13 +21,13 @@ use clap::Args;
 use engine::{
     backup::{Piece, contents::Contents},
     durable_fs::{self, Access},
-    file_error::FileError,
+    file_error::{FileError, chain},
     offsite_target::PIECES_DIR,
     program_name::PROGRAM,
     seal::SEAL_KEY_FILE,
     units::{format_duration, format_size},
 };
-use offsite::{Catalog, Choice, Index, Object, RecoveryKey, Store};
+use offsite::{Catalog, Choice, Id, Index, Object, RecoveryKey, Store};
 
 use super::{FetchOptions, saved_config};
 use crate::{
@@ -102,6 +103,8 @@ pub(crate) fn fetch(
     let (store, key) = options.open(place)?;
     let (series, point) = (key.series_key(), options.point.as_deref());
     let catalog = Catalog::read(&*store, &series, point.is_some())?;
+    // Backups share most of their pieces, and a failing read takes many seconds.
+    let mut lost = BTreeSet::new();
     for choice @ Choice { name, description, is_restorable } in catalog.select(point)? {
         if !is_restorable {
             note(&format!("Skipping backup {} ({description}).", name.number));
@@ -109,10 +112,16 @@ pub(crate) fn fetch(
         }
         note(&format!("Downloading backup {} ({description}).", name.number));
         let index = choice.index(&*store, &series).map_err(Failure::Bucket);
-        match index.and_then(|index| Download::new(&*store, &key, &index).run(dir)) {
+        match index.and_then(|index| Download::new(&*store, &key, &index, &mut lost).run(dir)) {
             Ok(fetched) => return Ok(fetched),
             Err(Failure::Bucket(error @ offsite::Error::Damaged(_))) => {
                 note(&format!("Skipping backup {}: {error}.", name.number));
+            }
+            Err(Failure::Bucket(error @ offsite::Error::Unreadable(..))) => {
+                let (number, error) = (name.number, chain(&error));
+                note(&format!(
+                    "Skipping backup {number}: {error}. To try it again, pass --point {number}."
+                ));
             }
             Err(Failure::Bucket(error)) => {
                 return Err(NodeError::from(error).followed_by("repeat the command to continue"));
@@ -147,6 +156,8 @@ struct Download<'a> {
     store: &'a dyn Store,
     key: &'a RecoveryKey,
     index: &'a Index,
+    /// The objects that were damaged or unreadable in newer backups.
+    lost: &'a mut BTreeSet<Id>,
     /// The bytes that are on the disk, and those of them that this command has downloaded.
     done: u64,
     received: u64,
@@ -155,11 +166,17 @@ struct Download<'a> {
 }
 
 impl<'a> Download<'a> {
-    fn new(store: &'a dyn Store, key: &'a RecoveryKey, index: &'a Index) -> Self {
+    fn new(
+        store: &'a dyn Store,
+        key: &'a RecoveryKey,
+        index: &'a Index,
+        lost: &'a mut BTreeSet<Id>,
+    ) -> Self {
         Self {
             store,
             key,
             index,
+            lost,
             done: 0,
             received: 0,
             began: Instant::now(),
@@ -207,7 +224,14 @@ impl<'a> Download<'a> {
     }
 
     fn read(&mut self, object: &Object) -> Result<Vec<u8>, Failure> {
-        let plaintext = object.read(self.store, self.key).map_err(Failure::Bucket)?;
+        if self.lost.contains(&object.id) {
+            let object = format!("the same object, {},", object.id);
+            return Err(Failure::Bucket(offsite::Error::Damaged(object)));
+        }
+        let plaintext = self.index.read_object(self.store, self.key, object).map_err(|error| {
+            self.lost.insert(object.id);
+            Failure::Bucket(error)
+        })?;
         self.done = self.done.saturating_add(object.bytes);
         self.received = self.received.saturating_add(object.bytes);
         if self.shown.elapsed() >= PROGRESS_INTERVAL {

@@ -47,6 +47,8 @@ const EVERY_S_DEFAULT: u64 = 3_600;
 const KEEP_DEFAULT: u64 = 48;
 /// At a lower rate, providers end a request as idle.
 const BITS_PER_S_MIN: u64 = 64_000;
+/// A kept limit is reported if the default would now be this many times as high.
+const LOW_RATE_FACTOR: u64 = 4;
 
 /// `node offsite on`
 #[derive(Args, Clone, Debug)]
@@ -83,7 +85,7 @@ pub(crate) struct OnArgs {
 pub(super) fn on(args: &OnArgs) -> Result<(), NodeError> {
     // Unlike the errors of the argument parser, this one does not repeat a URL that has a password.
     let location = args.url.as_deref().map(str::parse).transpose().map_err(NodeError::Usage)?;
-    let config = own_config(&args.host)?;
+    let config = args.host.running_node()?;
     let (node, record) = connect(&config)?;
     let (setting, location) = prepare(args, location, &config, record.setting.as_ref())
         .map_err(|error| error.followed_by("nothing was changed"))?;
@@ -109,7 +111,7 @@ pub(super) fn on(args: &OnArgs) -> Result<(), NodeError> {
 }
 
 pub(super) fn off(host: &Host) -> Result<(), NodeError> {
-    let config = own_config(host)?;
+    let config = host.running_node()?;
     let (node, record) = connect(&config)?;
     block_on(set(&node, &SetOffsite { revision: record.revision, setting: None }))?;
     print(if record.setting.is_some() {
@@ -117,15 +119,6 @@ pub(super) fn off(host: &Host) -> Result<(), NodeError> {
          them.\n"
     } else {
         "Off-site backups are off.\n"
-    })
-}
-
-fn own_config(host: &Host) -> Result<Config, NodeError> {
-    host.running_node()?.ok_or_else(|| {
-        NodeError::Usage(format!(
-            "{} has no node: run this command on a host of the cluster",
-            host.etc().display()
-        ))
     })
 }
 
@@ -181,11 +174,23 @@ fn prepare(
     }
     let target = args.bucket.target(&location, old.as_ref().map(|it| &it.bucket))?;
     let rate = args.rate.or_else(|| present.filter(|_| old.is_some()).map(|it| it.bytes_per_s));
-    let trial =
-        Bucket::new(&target, &outbound_clients::options(config, None)?)?.trial(rate.is_none())?;
+    let trial = Bucket::new(&target, &outbound_clients::options(config, None)?)?
+        .trial(args.rate.is_none())?;
+    let default_rate = trial.bytes_per_s.map(|it| it / 2);
+    // The setting does not record whether the operator has chosen its limit, so that stays.
+    if let Some((kept, default)) = rate.zip(default_rate).filter(|it| it.0 < it.1 / LOW_RATE_FACTOR)
+    {
+        note(&format!(
+            "Warning: uploads stay limited to {}, although the link now carries {}. For half of that, repeat this \
+             command with --rate {}kbit.",
+            format_rate(kept),
+            format_rate(default * 2),
+            default / 125
+        ));
+    }
     if let Some(error) = trial.not_deleted {
         note(&format!(
-            "Warning: old backups will stay in the bucket, with the messages that were deleted since: {error}."
+            "Warning: old backups may stay in the bucket, with the messages that were deleted since: {error}."
         ));
     }
     let key = kept_key.map_or_else(|| new_key(args.key_file.as_deref(), &location), Ok)?;
@@ -199,7 +204,7 @@ fn prepare(
         target: SealedTarget { bucket: target, key }.seal(&seal_key).map_err(usage)?,
         every_s: args.every.or_else(|| present.map(|it| it.every_s)).unwrap_or(EVERY_S_DEFAULT),
         keep: args.keep.or_else(|| present.map(|it| it.keep)).unwrap_or(KEEP_DEFAULT),
-        bytes_per_s: rate.unwrap_or(trial.bytes_per_s / 2).max(BITS_PER_S_MIN / 8),
+        bytes_per_s: rate.or(default_rate).unwrap_or(0).max(BITS_PER_S_MIN / 8),
     };
     Ok((setting, location))
 }

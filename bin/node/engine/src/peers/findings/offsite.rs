@@ -46,10 +46,10 @@ fn of_series(record: &Offsite, now_us: u64) -> Vec<NodeFinding> {
         repaired.saturating_add(series.broken_pieces).saturating_add(series.damaged.len() as u64)
     {
         let detail = format!(
-            "objects that were missing or damaged in the bucket, so that older off-site backups cannot be restored: {count}"
+            "objects that were missing, damaged or unreadable in the bucket, so that older off-site backups cannot be restored: {count}"
         );
         let fix = Advice::from(
-            "check that no lifecycle rule or person deletes the bucket's current objects",
+            "check that no lifecycle rule or person deletes or archives the bucket's current objects",
         )
         .then(Advice::wait(
             "the leader uploads them again, and the backup after that ends this finding",
@@ -108,12 +108,10 @@ pub(crate) fn of_leader(
     }
     found.extend(uploading.not_deleting.as_ref().map(|error| {
         let detail = format!(
-            "old off-site backups are not deleted, so deleted messages stay in the bucket: {error}"
+            "some old off-site backups are not deleted, so deleted messages stay in the bucket: {error}"
         );
-        let fix =
-            Advice::from("let the credentials delete objects, if they may not").then(Advice::wait(
-                "each backup tries again, and a damaged one is dropped when its turn comes",
-            ));
+        let fix = Advice::wait("each backup tries again, and a damaged one is dropped when its turn comes")
+            .or(When::Lasts, Advice::from("correct that cause").then(site().change_offsite("")));
         Code::OffsiteNotDeleting.finding(detail, fix)
     }));
     // Until then, the other series may be the only backup.

@@ -210,17 +210,17 @@ impl Uploader {
             let previous =
                 record.series.newest.map(|(number, id)| IndexName { number, id: Id(id) });
             let round = Round::begin(&bucket, &target.key, previous, last.as_ref())?;
-            let (round, mut damaged) = (last.insert(round), record.series.damaged.clone());
-            round.discard(|id| damaged.contains(&id.0));
+            let round = last.insert(round);
+            let mut damaged = Vec::from_iter(record.series.damaged.iter().copied().map(Id));
+            round.discard(|id| damaged.contains(id));
             // Providers bill downloads, so a small store is not read more often than a large one.
             let turn =
                 Turn { sequence: round.number(), every: Duration::from_secs(this.setting.every_s) };
             let is_due = |id: &Id| turn.includes(&id.to_string(), u64::MAX);
-            let found = round.verify(&bucket, is_due, DAMAGED_MAX.saturating_sub(damaged.len()))?;
-            damaged.extend(found.iter().map(|id| id.0));
+            round.verify(&bucket, is_due, &mut damaged, DAMAGED_MAX)?;
             // With so many, the others cannot be trusted either.
-            round.discard(|id| damaged.len() >= DAMAGED_MAX || damaged.contains(&id.0));
-            Ok(damaged)
+            round.discard(|id| damaged.len() >= DAMAGED_MAX || damaged.contains(id));
+            Ok(damaged.iter().map(|id| id.0).collect())
         })
         .await
     }
