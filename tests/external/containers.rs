@@ -116,6 +116,8 @@ async fn compose_cluster(host: &Host, backup: &str) {
     create(&team, &format!("restore {backup} --for compose"));
     let services = compose_services(&team);
     host.connect(&services);
+    let (seed, copy) = (team.join("node-1/data"), team.join("seed-1"));
+    succeed(Command::new("cp").arg("--archive").args([&seed, &copy]));
     let first = host.run(&services[0]);
     eventually("a node that is alone reports why it is not ready", async || {
         let (code, text) = first.health();
@@ -132,7 +134,9 @@ async fn compose_cluster(host: &Host, backup: &str) {
     drop(first);
     others[0].chatctl(&["send", "#general", "after the kill"]);
 
-    // The seed must not let an empty volume take the old one's place.
+    // A copy of the seed must not let an empty volume take the old one's place.
+    fs::remove_dir(&seed).expect("the node has deleted its seed");
+    fs::rename(&copy, &seed).unwrap();
     fs::remove_dir_all(host.volume("data-1")).unwrap();
     let first = host.run(&services[0]);
     let is_refused = async || first.log().contains("`chatctl cluster replace 1`");
@@ -147,6 +151,16 @@ async fn compose_cluster(host: &Host, backup: &str) {
         assert!(history.contains(text), "{history}");
     }
     assert_eq!(first.stop(), Some(0));
+
+    drop(others);
+    (1..=3).for_each(|id| fs::remove_dir_all(host.volume(&format!("data-{id}"))).unwrap());
+    for node in &Vec::from_iter(services.iter().map(|service| host.run(service))) {
+        eventually("the team does not start over", async || {
+            node.health().1.contains("its data directory is empty")
+                && node.log().contains("restore a backup")
+        })
+        .await;
+    }
 }
 
 #[test]

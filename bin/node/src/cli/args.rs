@@ -104,9 +104,13 @@ pub(crate) enum Command {
                   {PROGRAM} container --config /etc/holdfast/node.toml")
 )]
 pub(crate) struct ContainerArgs {
-    /// The node.toml of a cluster's node, from `init --for`. An empty volume gets the genesis from its directory.
+    /// The node.toml of a cluster's node, from `init --for`.
     #[arg(long, value_name = "FILE", conflicts_with = "PublicArgs")]
     pub(crate) config: Option<PathBuf>,
+    /// Until this time, an empty volume gets the genesis from the directory of --config. Otherwise the node waits for
+    /// a running cluster.
+    #[arg(long, value_name = "TIME", requires = "config", value_parser = super::container::seed::parse_expiry)]
+    pub(crate) seed_until: Option<u64>,
     /// The mount point of the volume.
     #[arg(long, value_name = "DIR", default_value = VOLUME)]
     pub(crate) volume: PathBuf,

@@ -6,12 +6,9 @@
 //! both              VOLUME/chatctl.toml   for chatctl inside the container
 //! ```
 //!
-//! Invariants:
-//! - a seed has no log and no store id. A wiped volume is therefore a new disk: its peers know the old one, and
-//!   refuse the new one until `chatctl cluster replace`;
-//! - a genesis with one voter is never seeded, because that voter would start a second history alone;
-//! - a volume that belongs to a cluster's node never becomes a single node.
+//! A volume that belongs to a cluster's node never becomes a single node.
 
+pub(crate) mod seed;
 mod single;
 #[cfg(test)]
 mod tests;
@@ -22,12 +19,10 @@ use std::{
 };
 
 use engine::{
-    backup::parts,
     config::{Config, TlsClient},
     durable_fs,
     durable_fs::Access,
     file_error::chain,
-    genesis::Genesis,
 };
 use toml::Value;
 
@@ -45,14 +40,15 @@ pub(crate) const VOLUME: &str = "/var/lib/holdfast";
 pub(crate) const DATA_DIR: &str = "/var/lib/holdfast/data";
 /// The mount point of a cluster node's directory.
 pub(crate) const NODE_DIR: &str = "/etc/holdfast";
-/// The files that an interrupted seeding leaves.
-const LEFTOVERS: [&str; 3] = [parts::POINT, parts::PIECES, "genesis.new"];
 
 /// Runs the command.
 pub(crate) fn command(args: &ContainerArgs) -> Result<(), NodeError> {
     let _lock = lock(&args.volume)?;
     let config = match &args.config {
-        Some(file) => prepare_member(file, &args.volume)?,
+        Some(file) => {
+            telemetry::start(Config::read(file)?.log);
+            prepare_member(file, &args.volume, args.seed_until)?
+        }
         None => single::prepare(args)?,
     };
     write_chatctl(&config, &args.volume)?;
@@ -80,7 +76,11 @@ fn lock(volume: &Path) -> Result<File, NodeError> {
     Ok(dir)
 }
 
-fn prepare_member(file: &Path, volume: &Path) -> Result<Config, NodeError> {
+fn prepare_member(
+    file: &Path,
+    volume: &Path,
+    seed_until_us: Option<u64>,
+) -> Result<Config, NodeError> {
     let config = Config::read(file)?;
     if single::layout(volume).dir().exists() {
         return Err(NodeError::Usage(format!(
@@ -92,35 +92,8 @@ fn prepare_member(file: &Path, volume: &Path) -> Result<Config, NodeError> {
     if !data_dir.exists() {
         durable_fs::create_dir(data_dir)?;
     }
-    let mut is_empty = true;
-    for entry in fs::read_dir(data_dir).map_err(NodeError::io("read", data_dir))? {
-        let name = entry.map_err(NodeError::io("read", data_dir))?.file_name();
-        is_empty &= LEFTOVERS.iter().any(|leftover| name == *leftover);
-    }
-    if is_empty {
-        seed(&file.with_file_name("data"), &config)?;
-    }
+    seed::apply(&file.with_file_name("data"), &config, seed_until_us)?;
     Ok(Config::load(file)?)
-}
-
-/// Copies the genesis, if there is one that lists this node. Otherwise the node joins a running cluster.
-fn seed(from: &Path, config: &Config) -> Result<(), NodeError> {
-    let (node, data_dir) = (config.node.id, &config.node.data_dir);
-    let lists_node = |genesis: &Genesis| genesis.nodes.iter().any(|voter| voter.node == node);
-    let Some(genesis) = Genesis::load(from)?.filter(lists_node) else { return Ok(()) };
-    if genesis.nodes.len() == 1 {
-        return Err(NodeError::Usage(format!(
-            "{} is the genesis of a single node, which would start an empty team on every empty volume: omit \
-             --config to run a single node, or remove that file to join a running cluster",
-            Genesis::path(from).display()
-        )));
-    }
-    if genesis.backup.is_some() {
-        parts::link(from, data_dir)?;
-    }
-    // Kubernetes gives all pods the same genesis. It is written last, so it marks a complete seed.
-    let genesis = Genesis { node, ..genesis };
-    Ok(durable_fs::replace_file(&Genesis::path(data_dir), &genesis.encode(), Access::Private)?)
 }
 
 /// Writes the file that the image's `HOLDFAST_CONFIG` names.

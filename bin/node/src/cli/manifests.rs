@@ -95,6 +95,8 @@ impl PlatformArgs {
         let Some(platform) = self.platform else { return Ok(None) };
         let default = concat!("holdfast:", env!("CARGO_PKG_VERSION"));
         let image = self.image.as_deref().unwrap_or(default);
+        // Manifests are often committed, and these files beside them have private keys.
+        create(layout, ".gitignore", "/ca/\n/node-*/\n/owner-token\n")?;
         let steps = match platform {
             Platform::Compose => compose::write(layout, plan, image)?,
             Platform::Kubernetes => {

@@ -1,6 +1,7 @@
 //! Tests for preparing a volume, and for the flags of `--for`.
 
 use election::NodeId;
+use engine::{clock::host_us, genesis::Genesis};
 
 use super::*;
 use crate::cli::{
@@ -8,6 +9,8 @@ use crate::cli::{
     certs, init,
     public::PublicArgs,
 };
+
+const UNEXPIRED: Option<u64> = Some(u64::MAX);
 
 fn init_with(dir: &Path, flags: &str) -> Result<String, String> {
     let args = InitArgs::for_test(dir, flags).map_err(|error| error.to_string())?;
@@ -25,7 +28,7 @@ fn mount(team: &Path, node: u64) -> (PathBuf, PathBuf) {
 }
 
 fn single_args(volume: &Path, public: PublicArgs) -> ContainerArgs {
-    ContainerArgs { config: None, volume: volume.to_path_buf(), public }
+    ContainerArgs { config: None, seed_until: None, volume: volume.to_path_buf(), public }
 }
 
 #[test]
@@ -57,7 +60,7 @@ fn only_an_empty_volume_of_a_founding_node_is_seeded() {
         fs::copy(team.join("node-1/data/genesis"), team.join(format!("node-{node}/data/genesis")))
             .unwrap();
         let (file, volume) = mount(team, node);
-        Genesis::load(&prepare_member(&file, &volume).unwrap().node.data_dir).unwrap()
+        Genesis::load(&prepare_member(&file, &volume, UNEXPIRED).unwrap().node.data_dir).unwrap()
     };
     assert_eq!(seeded(2).unwrap().node, NodeId(2));
     assert_eq!(seeded(4), None, "an added node joins");
@@ -70,6 +73,50 @@ fn only_an_empty_volume_of_a_founding_node_is_seeded() {
 }
 
 #[test]
+fn a_seed_works_once_and_only_for_a_week() {
+    for (platform, manifest) in [("compose", "compose.yaml"), ("kubernetes", "kubernetes.yaml")] {
+        let dir = tempfile::tempdir().unwrap();
+        init_with(dir.path(), &format!("--for {platform}")).unwrap();
+        let manifest = fs::read_to_string(dir.path().join(manifest)).unwrap();
+        let argument = manifest.split_once("--seed-until").unwrap().1.split('"').nth(2).unwrap();
+        let until_us = seed::parse_expiry(argument).unwrap();
+        assert!(((until_us - host_us()) / 1_000_000).abs_diff(seed::LIFETIME_S) < 600);
+
+        let (file, volume) = mount(dir.path(), 1);
+        let is_seeded = |until_us| {
+            let data_dir = prepare_member(&file, &volume, until_us).unwrap().node.data_dir;
+            let genesis = Genesis::load(&data_dir).unwrap();
+            fs::remove_dir_all(data_dir).unwrap();
+            genesis.is_some()
+        };
+        let starts = [None, Some(host_us() - 1), Some(until_us), Some(until_us)];
+        assert_eq!(starts.map(is_seeded), [false, false, true, false]);
+    }
+}
+
+#[test]
+fn only_a_seed_that_is_in_the_volume_is_deleted() {
+    let [own, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    for dir in [&own, &other] {
+        init_with(dir.path(), "--nodes a,b,c").unwrap();
+    }
+    let seed = |node| own.path().join(format!("node-{node}/data/genesis"));
+    prepare_member(&own.path().join("node-1/node.toml"), own.path(), UNEXPIRED).unwrap();
+    assert!(seed(1).exists(), "this is the node's data directory");
+
+    let (file, volume) = mount(own.path(), 2);
+    fs::write(seed(2).with_file_name("VOTE"), "").unwrap();
+    prepare_member(&file, &volume, UNEXPIRED).unwrap();
+    assert!(seed(2).exists(), "this has been a data directory");
+
+    let (file, volume) = mount(own.path(), 3);
+    prepare_member(&file, &volume, UNEXPIRED).unwrap();
+    fs::copy(other.path().join("node-3/data/genesis"), seed(3)).unwrap();
+    prepare_member(&file, &volume, UNEXPIRED).unwrap();
+    assert!(seed(3).exists(), "this is the seed of another cluster");
+}
+
+#[test]
 fn a_new_team_in_containers_requires_invites() {
     let registration =
         |config: Config| Genesis::load(&config.node.data_dir).unwrap().unwrap().registration;
@@ -77,7 +124,7 @@ fn a_new_team_in_containers_requires_invites() {
         let dir = tempfile::tempdir().unwrap();
         init_with(dir.path(), &format!("--for {platform}")).unwrap();
         let (file, volume) = mount(dir.path(), 1);
-        let member = prepare_member(&file, &volume).unwrap();
+        let member = prepare_member(&file, &volume, UNEXPIRED).unwrap();
         assert_eq!(registration(member), chat::Registration::Invite, "{platform}");
     }
     let volume = tempfile::tempdir().unwrap();
@@ -86,11 +133,25 @@ fn a_new_team_in_containers_requires_invites() {
 }
 
 #[test]
+fn git_ignores_everything_beside_the_manifests() {
+    let dir = tempfile::tempdir().unwrap();
+    init_with(dir.path(), "--for kubernetes").unwrap();
+    let patterns = fs::read_to_string(dir.path().join(".gitignore")).unwrap();
+    let names =
+        fs::read_dir(dir.path()).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let is_ignored =
+        |name: &str| patterns.lines().any(|it| name.starts_with(it.trim_matches(['/', '*'])));
+    let mut tracked = Vec::from_iter(names.filter(|it| !is_ignored(it)));
+    tracked.sort();
+    assert_eq!(tracked, [".gitignore", "chatctl.toml", "kubernetes.yaml", "kustomization.yaml"]);
+}
+
+#[test]
 fn a_sole_voter_is_never_seeded() {
     let dir = tempfile::tempdir().unwrap();
     init_with(dir.path(), "--nodes a").unwrap();
     let (file, volume) = mount(dir.path(), 1);
-    let error = prepare_member(&file, &volume).unwrap_err().to_string();
+    let error = prepare_member(&file, &volume, UNEXPIRED).unwrap_err().to_string();
     assert!(error.contains("the genesis of a single node"), "{error}");
     assert!(!volume.join("data/genesis").exists());
 }
@@ -123,7 +184,7 @@ fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() 
     assert_eq!(start("").unwrap(), acme, "without flags nothing changes");
     assert!(start("--public https://c").unwrap_err().to_string().contains("--acme or --proxy"));
     assert_eq!(Genesis::load(&acme.node.data_dir).unwrap(), genesis);
-    let error = prepare_member(&acme.file, volume).unwrap_err().to_string();
+    let error = prepare_member(&acme.file, volume, None).unwrap_err().to_string();
     assert!(error.contains("belongs to a single node"), "{error}");
 
     crate::certs::tests::age(&acme, &single::layout(volume).ca_key(), 400);

@@ -9,7 +9,7 @@ use super::{CLIENT_PORT, Container, IMAGE_USER, NODES_DEFAULT, create};
 use crate::{
     NodeError,
     cli::{
-        container::{NODE_DIR, VOLUME},
+        container::{NODE_DIR, VOLUME, seed},
         init::{Layout, Plan, PlannedNode},
         node_files::Owner,
         public::Public,
@@ -82,10 +82,11 @@ fn service(node: &PlannedNode, image: &str, Owner { uid, gid }: Owner) -> String
     let port = node.published_port().unwrap_or(CLIENT_PORT);
     // Plain HTTP is published only to a proxy on the same host.
     let address = if node.public.is_some() { "127.0.0.1:" } else { "" };
+    let seed_until = seed::expiry();
     format!(
         r#"  "{name}":
     image: "{image}"
-    command: ["container", "--config", "{NODE_DIR}/node.toml"]
+    command: ["container", "--config", "{NODE_DIR}/node.toml", "--seed-until", "{seed_until}"]
     user: "{uid}:{gid}"
     read_only: true
     cap_drop: ["ALL"]
@@ -96,6 +97,8 @@ fn service(node: &PlannedNode, image: &str, Owner { uid, gid }: Owner) -> String
       - "{address}{port}:{CLIENT_PORT}"
     volumes:
       - "./node-{id}:{NODE_DIR}:ro"
+      # The node deletes its seed from here after the first start.
+      - "./node-{id}/data:{NODE_DIR}/data"
       - "data-{id}:{VOLUME}"
 "#
     )

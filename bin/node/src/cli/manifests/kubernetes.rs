@@ -13,6 +13,7 @@ use crate::{
     NodeError,
     certs::client_port,
     cli::{
+        container::seed,
         init::{Layout, Plan, PlannedNode},
         public::{ACME_CA, PUBLIC_CERT, PUBLIC_KEY, Public, PublicTls},
     },
@@ -124,6 +125,7 @@ fn resources(plan: &Plan, image: &str, files: &[&str]) -> String {
         .replace("@NAME@", name)
         .replace("@REPLICAS@", &plan.nodes.len().to_string())
         .replace("@USER@", &IMAGE_USER.to_string())
+        .replace("@SEED_UNTIL@", &seed::expiry())
         .replace("@SCHEME@", scheme)
         .replace("@TYPE@", exposure)
         .replace("@PORT@", &port.to_string())

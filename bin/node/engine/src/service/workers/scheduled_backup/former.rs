@@ -88,9 +88,10 @@ fn disks(own: &Directory, team: &Team) -> Result<Vec<Directory>, ScheduledError>
         let disk = Directory { path: own.path.clone(), prefix, ..*own };
         let is_recent =
             |path: &Path| Source::open(path).is_ok_and(|it| it.head().time_us >= team.since_us);
-        if disk.path.join(disk.pieces_name()).join(MARKER).exists()
-            || disk.backups()?.iter().rev().any(|it| is_recent(&it.path))
-        {
+        let backups = disk.backups()?;
+        // The marker may be that of an earlier team with the same genesis, so it never decides about a backup.
+        let is_marked = disk.path.join(disk.pieces_name()).join(MARKER).exists();
+        if backups.iter().rev().any(|it| is_recent(&it.path)) || (backups.is_empty() && is_marked) {
             disks.push(disk);
         }
     }

@@ -406,8 +406,9 @@ fn a_former_disks_restore_points_go_as_new_ones_replace_them_and_no_others() {
     assert_eq!(left_after(NOW_US + 1), 3, "this team began after them, from the same genesis");
     for left in [2, 1, 0] {
         assert_eq!(left_after(NOW_US), left);
-        old.backups().unwrap().iter().for_each(|it| drop(restored(&it.path).unwrap()));
         team.back_up(&own);
+        assert_eq!(left_after(NOW_US + 1), left, "nor does a later team continue that rotation");
+        old.backups().unwrap().iter().for_each(|it| drop(restored(&it.path).unwrap()));
     }
     let names = file_names(dir.path()).unwrap();
     for (disk, stays) in
