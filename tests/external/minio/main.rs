@@ -87,8 +87,9 @@ fn files_in(path: &Path) -> Vec<PathBuf> {
     entries.flat_map(|it| files_in(&it.unwrap().path())).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_flipped_bit_stops_neither_a_restore_nor_further_backups() {
+/// A flipped bit stops neither a restore nor further backups.
+#[tokio::main]
+async fn main() {
     let (s3, (cluster, owner)) = (Minio::start().await, cluster_with_channel(PROGRAMS, 1).await);
     // With this interval, each backup verifies all pieces.
     let flags = format!("--every 30d --dir {}", cluster.node_dir(1).display());
