@@ -87,11 +87,11 @@ impl State {
     /// Scans up to `count` conversations after `after` for messages that have expired at `time`. Returns a tick
     /// for the first match, if any, and the cursor for the next scan, which wraps around at the end.
     #[must_use]
-    pub fn due<'a>(
+    pub fn due(
         &self,
         after: ConversationId,
         count: usize,
-        time: impl Into<ExpiryTime<'a>>,
+        time: impl Into<ExpiryTime>,
     ) -> (Option<Tick>, ConversationId) {
         let (time, mut last) = (time.into(), ConversationId::default());
         let all = self.conversations.after(Bound::Excluded(&after));
@@ -173,12 +173,12 @@ impl State {
     }
 
     /// The log time up to which a conversation has expired.
-    fn expired_upto_us(&self, id: ConversationId, time: ExpiryTime<'_>) -> Option<u64> {
+    fn expired_upto_us(&self, id: ConversationId, time: ExpiryTime) -> Option<u64> {
         self.aged_upto_us(self.retention_us(id)?, time)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.
-    fn expired_messages(&self, id: ConversationId, time: ExpiryTime<'_>, upto: u64) -> Vec<Post> {
+    fn expired_messages(&self, id: ConversationId, time: ExpiryTime, upto: u64) -> Vec<Post> {
         let Some(period_us) = self.retention_us(id) else { return Vec::new() };
         let Some(upto_us) = self.aged_upto_us(period_us, time) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };

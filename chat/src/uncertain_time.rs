@@ -66,8 +66,7 @@ impl State {
     }
 
     /// The end of the open period, if there is one, at a confirmed date. The error of its timestamps is unknown.
-    #[must_use]
-    pub fn end_of_uncertain_time(&self, at_us: u64) -> Option<UncertainTime> {
+    pub(crate) fn end_of_uncertain_time(&self, at_us: u64) -> Option<UncertainTime> {
         let end = Some(Confirmation { at_us, lag_us: u64::MAX });
         Some(UncertainTime { since_us: self.uncertain_since_us()?, end })
     }

@@ -359,14 +359,11 @@ impl State {
     }
 
     /// Whether an action's period has ended. A confirmed date ends none.
-    fn is_undo_over(&self, pending: &Pending, time: ExpiryTime<'_>) -> bool {
+    fn is_undo_over(&self, pending: &Pending, time: ExpiryTime) -> bool {
         if let Some(period) = pending.period {
             return self.uptime.has_ended(period, time.unlogged_us);
         }
-        let aged = time.local.map(|table| table.aged(self.undo.within_us));
-        pending.due_us <= time.date_us
-            && self.uncertain_since_us().is_none()
-            && aged.is_none_or(|row| row.is_some_and(|row| pending.id <= row.index))
+        pending.due_us <= time.date_us && self.uncertain_since_us().is_none()
     }
 
     /// Performs an action whose period has ended.

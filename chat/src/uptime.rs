@@ -39,18 +39,16 @@ pub struct Uptime {
 
 /// The moment at which expiry is checked. A date converts to the moment of an entry with that timestamp.
 #[derive(Clone, Copy, Debug)]
-pub struct ExpiryTime<'a> {
+pub struct ExpiryTime {
     /// The date, in microseconds since 1970.
     pub date_us: u64,
     /// Uptime that is not in the table yet.
     pub unlogged_us: u64,
-    /// Below level 17, where the fold checks only dates: the node's own table, which must agree.
-    pub local: Option<&'a UptimeTable>,
 }
 
-impl From<u64> for ExpiryTime<'_> {
+impl From<u64> for ExpiryTime {
     fn from(date_us: u64) -> Self {
-        Self { date_us, unlogged_us: 0, local: None }
+        Self { date_us, unlogged_us: 0 }
     }
 }
 
@@ -98,8 +96,8 @@ impl State {
 
     /// Whether a retention period can delete nothing yet, because no date is confirmed and the uptime is shorter.
     #[must_use]
-    pub fn awaits_confirmation(&self, time: ExpiryTime<'_>) -> bool {
-        self.uptime().or(time.local).is_some_and(|table| {
+    pub fn awaits_confirmation(&self) -> bool {
+        self.uptime().is_some_and(|table| {
             table.confirmed().is_none()
                 && self.retention_periods_us().any(|us| table.aged(us).is_none())
         })
@@ -112,25 +110,19 @@ impl State {
 
     /// The moment at which an entry checks expiry. From [`LEVEL_7`] on its date is the leader's timestamp, because
     /// log time stays ahead of the clocks once they were wrong.
-    pub(crate) fn expiry_time(&self, entry: Entry) -> ExpiryTime<'static> {
+    pub(crate) fn expiry_time(&self, entry: Entry) -> ExpiryTime {
         if self.level >= LEVEL_7 { entry.clock_us } else { entry.time_us }.into()
     }
 
     /// The log time up to which everything has outlived this period.
-    pub(crate) fn aged_upto_us(&self, period_us: u64, time: ExpiryTime<'_>) -> Option<u64> {
+    pub(crate) fn aged_upto_us(&self, period_us: u64, time: ExpiryTime) -> Option<u64> {
         let by_date = || self.uncertain_times.aged_upto_us(period_us, time.date_us);
-        let by_uptime = |table: &UptimeTable| {
-            let rest_us = period_us.saturating_sub(time.unlogged_us);
-            let confirmed = table.confirmed().and_then(|(date_us, since_us)| {
-                self.uncertain_times.aged_upto_us(rest_us.saturating_sub(since_us), date_us)
-            });
-            table.aged(rest_us).map(|row| row.time_us).max(confirmed)
-        };
-        match (self.uptime(), time.local) {
-            (Some(logged), _) => by_uptime(logged),
-            (None, Some(local)) => by_uptime(local).min(by_date()),
-            (None, None) => by_date(),
-        }
+        let Some(table) = self.uptime() else { return by_date() };
+        let rest_us = period_us.saturating_sub(time.unlogged_us);
+        let confirmed = table.confirmed().and_then(|(date_us, since_us)| {
+            self.uncertain_times.aged_upto_us(rest_us.saturating_sub(since_us), date_us)
+        });
+        table.aged(rest_us).map(|row| row.time_us).max(confirmed)
     }
 
     pub(crate) fn add_uptime(&mut self, entry: Entry, uptime: Uptime) -> Result<(), Rejection> {

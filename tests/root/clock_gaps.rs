@@ -2,6 +2,7 @@
 
 use chatctl::Client;
 use tests::{
+    authenticator::totp_code_in,
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where},
@@ -9,17 +10,13 @@ use tests::{
 };
 use tokio::time::sleep;
 
-use crate::{
-    PROGRAMS,
-    clock_team::{RETENTION_RUNS, days_ahead, has_gap},
-};
+use crate::clock_team::{RETENTION_RUNS, days_ahead, has_gap, nodes};
 
 const OLD_TEXT: &str = "sent before the jump";
 
 /// Leaves node 1 as the sole voter, with one message, and restarts it 90 days ahead.
-async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
-    let mut cluster = Cluster::init(PROGRAMS, nodes);
-    cluster.set_clocks("+0");
+async fn jumped(count: usize) -> (Cluster, Client, Cli) {
+    let mut cluster = nodes(count, "+0");
     cluster.spawn_all().await;
     let token = set_up_channel(&cluster).await.token();
     let (owner, cli) = (cluster.client_with(&[1], token), Cli::logged_in(&cluster, "owner"));
@@ -127,13 +124,33 @@ async fn retention_catches_up_when_an_owner_confirms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_node_deletes_nothing_by_a_log_time_that_is_ahead() {
+async fn one_wrong_boot_of_a_single_node_freezes_no_timestamps() {
     let (mut cluster, owner, _) = jumped(1).await;
     assert_kept(&owner).await;
-    assert_eq!(days_ahead(&send(&owner, "a single node follows its clock").await), 90);
+    assert_eq!(days_ahead(&send(&owner, "with the wrong clock").await), 0);
     assert!(has_gap(&owner.cluster().await.unwrap()));
     restart(&mut cluster, "+0").await;
     assert_kept(&owner).await;
+    assert_eq!(days_ahead(&send(&owner, "with the right clock").await), 0);
     let status = owner.cluster().await.unwrap();
-    assert!(!has_gap(&status) && status.more.contains_key("times_stand"), "{status:?}");
+    assert!(!has_gap(&status) && !status.more.contains_key("times_stand"), "{status:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_with_a_second_factor_signs_in_during_a_gap_and_confirms() {
+    let mut cluster = nodes(1, "+0");
+    cluster.spawn_all().await;
+    set_up_channel(&cluster).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    let begun = cli.expect(0, &["-o", "json", "account", "2fa", "enable"]);
+    let begun: serde_json::Value = serde_json::from_str(begun.lines().next().unwrap()).unwrap();
+    let seed = begun["secret"].as_str().unwrap();
+    cli.expect(0, &["account", "2fa", "confirm", &totp_code_in(seed, 0)]);
+
+    restart(&mut cluster, "+14d").await;
+    let owner = cluster.client(&[1]);
+    owner.login_with_code("owner", PASSWORD, &totp_code_in(seed, 14 * 86_400)).await.unwrap();
+    assert_eq!(days_ahead(&send(&owner, "after the holiday").await), 0);
+    owner.confirm_time().await.unwrap();
+    assert_eq!(days_ahead(&send(&owner, "confirmed").await), 14);
 }

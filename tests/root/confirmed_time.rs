@@ -11,15 +11,16 @@ use tests::{
     cluster::{Cluster, eventually},
     operator_cli::{send, status_where},
 };
+use tokio::time::sleep;
 
 use crate::{
     PROGRAMS,
-    clock_team::{Team, nodes},
+    clock_team::{RETENTION_RUNS, Team, nodes},
 };
 
 /// Starts a team that is held at level 16. Its nodes are upgraded when they restart.
-async fn held_team(count: usize, undo: &str) -> Team {
-    let mut cluster = nodes(count, "+0");
+async fn held_team(undo: &str) -> Team {
+    let mut cluster = nodes(1, "+0");
     cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, LEVEL_16));
     let mut team = Team::start(cluster, "2d", undo).await;
     team.cli.expect(0, &["cluster", "hold-level"]);
@@ -133,39 +134,19 @@ async fn the_overdue_messages_of_a_restored_backup_wait_for_an_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_is_held_at_level_16_deletes_by_uptime_or_after_each_confirmation() {
-    let mut team = held_team(3, "2d").await;
+async fn nothing_expires_below_level_17_and_an_undo_period_begins_again_when_the_level_rises() {
+    let mut team = held_team("20s").await;
     team.restart_all("+3d").await;
     team.await_day(3).await;
-    // The confirmation must reach the leader, which is not the first endpoint.
-    eventually("node 2 leads", async || team.cli.run(&["cluster", "transfer", "2"]).0 == Some(0))
-        .await;
-    send(&team.owner, "day 3").await;
-    team.assert_keeps(&["before"], 1).await;
-    let doctor = team.cli.run(&["doctor"]).1;
-    assert!(doctor.contains("below feature level 17"), "{doctor}");
-    team.confirm_time();
-    team.await_expiry("before").await;
+    assert_eq!(team.owner.confirm_time().await.unwrap()["confirmed"], false);
+    sleep(RETENTION_RUNS).await;
+    assert_eq!((team.has("before").await, team.undoable().await), (true, 1));
 
-    team.restart_all("+6d").await;
-    team.await_day(6).await;
-    team.assert_keeps(&["day 3"], 1).await;
-    assert_eq!(team.owner.cluster().await.unwrap().level, Some(LEVEL_16));
-    team.cli.expect(0, &["cluster", "release-level"]);
-    status_where(&team.owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
-    team.assert_keeps(&["day 3"], 1).await;
-    team.confirm_time();
-    team.await_expiry("day 3").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_undo_period_begins_again_when_the_level_rises_and_then_ends() {
-    let mut team = held_team(1, "20s").await;
-    team.restart_all("+1d").await;
-    team.assert_retention_runs().await;
     let released = Instant::now();
     team.cli.expect(0, &["cluster", "release-level"]);
+    status_where(&team.owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
     team.confirm_time();
+    team.await_expiry("before").await;
     eventually("the undo period ends", async || team.undoable().await == 0).await;
     assert!(released.elapsed() >= Duration::from_secs(20), "{:?}", released.elapsed());
 }

@@ -214,15 +214,3 @@ async fn overdue_content_of_0_6_waits_for_a_period_or_a_confirmation_and_undo_be
     // The length of the overdue undo period was not stored, so it begins again with the current 90 days.
     assert_eq!(count_undoable(&api).await, 3);
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_confirmation_at_level_16_closes_the_uncertain_period_of_0_6() {
-    let _lock = Release(6).lock_address().await;
-    let (_cluster, cli, api) = start_0_6().await;
-    sleep(RETENTION_RUNS).await;
-    assert_eq!((count_messages(&api, "brief").await, count_undoable(&api).await), (2, 3));
-    confirm_time_of_0_6(&cli, &api).await;
-    eventually("#brief expires", async || count_messages(&api, "brief").await == 0).await;
-    assert_eq!(count_undoable(&api).await, 3);
-    assert_eq!(api.get("ann", "/v1/cluster").await["level"], 16);
-}

@@ -21,13 +21,25 @@ async fn step_to(team: &Team, day: i64) {
     team.await_day(day).await;
 }
 
+/// Steps the clock of a running single node by so much that it has a gap.
+async fn step_into_gap(team: &Team, day: i64) {
+    team.cluster.set_clocks(&format!("+{day}d"));
+    sleep(STEP_ACCEPTED).await;
+    status_where(&team.owner, "the node has a gap", has_gap).await;
+}
+
 /// Restarts a single node on a day that opens a clock gap. It then seems to run for 25 hours, which ends the gap.
 async fn outlast_the_gap(team: &mut Team, day: u64) {
     team.cluster.fake_monotonic_clocks();
     team.restart_all(&format!("+{day}d")).await;
     status_where(&team.owner, "the node has a gap", has_gap).await;
     team.cluster.set_clocks(&format!("+{}h", 24 * day + 25));
-    status_where(&team.owner, "the node trusts its clock", |status| !has_gap(status)).await;
+    eventually("the node trusts its clock", async || {
+        // A session from before the gap may have expired by the new date.
+        team.owner.login("owner", PASSWORD).await.is_ok()
+            && team.owner.cluster().await.is_ok_and(|status| !has_gap(&status))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +84,7 @@ async fn a_host_without_a_hardware_clock_keeps_what_was_sent_before_its_time_was
     // After ten days without power, the clock continues from the shutdown.
     team.restart_all("+0").await;
     team.add_content("misdated").await;
-    step_to(&team, 10).await;
+    step_into_gap(&team, 10).await;
     outlast_the_gap(&mut team, 10).await;
     team.assert_keeps(&["misdated"], 2).await;
 }
@@ -85,8 +97,7 @@ async fn confirming_the_correction_of_a_slow_clock_ends_no_undo_period() {
         team.restart_all("+0").await;
         team.add_content("misdated").await;
         if last_run == "+0" {
-            step_to(&team, 30).await;
-            team.sign_in().await;
+            step_into_gap(&team, 30).await;
         } else {
             team.cluster.set_clocks("+30d");
         }
@@ -148,9 +159,9 @@ async fn suspends_neither_pause_retention_nor_count_in_full() {
 async fn messages_tokens_and_invites_that_are_dated_ahead_end_after_their_periods() {
     let mut team = Team::start(nodes(1, "+0"), "90d", "7d").await;
     team.cli.expect(0, &["admin", "settings", "--registration", "invite"]);
-    team.restart_all("+300d").await;
+    team.restart_all("+6d").await;
     team.restart_all("+0").await;
-    assert_eq!(days_ahead(&send(&team.owner, "dated ahead").await), 300);
+    assert_eq!(days_ahead(&send(&team.owner, "dated ahead").await), 6);
     assert!(team.owner.cluster().await.unwrap().more.contains_key("times_stand"));
 
     // No invite can be shorter.

@@ -331,13 +331,14 @@ fn crates_built_without_debug_assertions_have_none() {
 }
 
 #[test]
-fn unsafe_is_used_in_three_files() {
+fn unsafe_is_used_in_four_files() {
     let word = concat!("unsafe", "_code");
     let sources = all_sources().into_iter().filter(|(_, text)| text.contains(word));
     let places: BTreeSet<String> = sources.map(|(path, _)| path).collect();
-    // Returning memory to the OS, counting allocations in tests, and mapping a sealed segment.
+    // Returning memory to the OS, calling `adjtimex`, counting allocations in tests, and mapping a sealed segment.
     let expected = [
         "bin/node/engine/src/allocator.rs",
+        "replication/runtime/src/threads/platform.rs",
         "tests/simulator/src/crash/allocations.rs",
         "wal/src/disk/io.rs",
     ]

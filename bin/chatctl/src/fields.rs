@@ -37,7 +37,6 @@ views::views! {
         copied_bytes: Option<u64>,
         checkpoint_failure: Option<CheckpointFailure>,
         clock_gap: Option<IgnoredAny>,
-        clock_doubt: Option<IgnoredAny>,
         fence: Option<Fence>,
     }
     CheckpointFailure of "CheckpointFailure" { reason: String, }

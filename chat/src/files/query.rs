@@ -226,7 +226,7 @@ impl State {
 
     /// A tick for the files that have expired, if there are any.
     #[must_use]
-    pub fn files_due<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<FileTick> {
+    pub fn files_due(&self, time: impl Into<ExpiryTime>) -> Option<FileTick> {
         let time = time.into();
         let old = self
             .files

@@ -13,7 +13,7 @@ use crate::{
 impl State {
     /// An account that has an expired item. Visits every item.
     #[must_use]
-    pub fn author_of_expired_item<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<AccountId> {
+    pub fn author_of_expired_item(&self, time: impl Into<ExpiryTime>) -> Option<AccountId> {
         let (time, mut items) = (time.into(), self.scheduled.items.iter());
         items.find(|(_, item)| self.has_expired(item, time)).map(|((account, _), _)| *account)
     }
@@ -36,7 +36,7 @@ impl State {
         ))
     }
 
-    fn has_expired(&self, item: &Scheduled, time: ExpiryTime<'_>) -> bool {
+    fn has_expired(&self, item: &Scheduled, time: ExpiryTime) -> bool {
         let Some((_, ended_us, _)) = item.ended else { return false };
         let within_us = match item.to {
             Some(Destination::Conversation(id)) => self.retention_us(id),

@@ -10,7 +10,7 @@ use crate::{
         kit::{World, create},
     },
     uncertain_time::UncertainTime,
-    uptime::{ExpiryTime, Uptime, UptimeTable},
+    uptime::{ExpiryTime, Uptime},
 };
 
 pub(super) const fn samples() -> [(&'static str, Body); 1] {
@@ -46,7 +46,7 @@ fn team(level: u16) -> World {
 }
 
 /// Whether the upload, the channel and the message are due.
-fn due(World { state, .. }: &World, time: ExpiryTime<'_>) -> [bool; 3] {
+fn due(World { state, .. }: &World, time: ExpiryTime) -> [bool; 3] {
     let tick = state.due(ConversationId(0), usize::MAX, time).0;
     [state.files_due(time).is_some(), state.undo_due(time).is_some(), tick.is_some()]
 }
@@ -108,15 +108,15 @@ fn an_upgrade_begins_every_period_again_and_shows_the_delay() {
     assert_eq!(days_left(&world), [1, 7, 30]);
     let pending = world.state.pending_actions(world.id("olga"), 0, 9).unwrap();
     assert_eq!(pending[0].due_us, world.state.time_us() + 7 * DAY_US);
-    assert!(world.state.awaits_confirmation(world.clock_us.into()));
+    assert!(world.state.awaits_confirmation());
     assert_eq!(world.state.retention_overdue_us(world.clock_us + 1_000) / DAY_US, 10);
     assert_eq!(world.state.expired_at(world.clock_us), (1, 0));
     log(&mut world, 0, Some(u64::MAX));
     assert_eq!(days_left(&world), [0, 7, 0]);
-    assert!(!world.state.awaits_confirmation(world.clock_us.into()));
+    assert!(!world.state.awaits_confirmation());
     // This period begins before 1970.
     world.state.settings.retention_us = Some(RETENTION_US_MAX);
-    assert!(!world.state.awaits_confirmation(world.clock_us.into()));
+    assert!(!world.state.awaits_confirmation());
 }
 
 #[test]
@@ -144,20 +144,6 @@ fn a_restore_resumes_the_uptime_and_restarts_undo_periods() {
     raise(&mut world.state, LEVEL_17);
     log(&mut world, 0, None);
     assert_eq!(days_left(&world), [0, 7, 24]);
-}
-
-#[test]
-fn below_level_17_both_the_date_and_the_nodes_own_uptime_must_agree() {
-    let (world, mut table) = (team(LEVEL_16), UptimeTable::default());
-    let at = |table: &UptimeTable, days: u64| {
-        due(&world, ExpiryTime { local: Some(table), ..(world.clock_us + days * DAY_US).into() })
-    };
-    table.add(world.state.applied(), world.state.time_us(), 0);
-    assert_eq!(at(&table, 300), [false; 3]);
-    table.confirm(world.clock_us + 300 * DAY_US);
-    assert_eq!(at(&table, 300), [true, false, true]);
-    table.add(world.state.applied(), world.state.time_us(), 7 * DAY_US);
-    assert_eq!([at(&table, 300), at(&table, 0)], [[true; 3], [false; 3]]);
 }
 
 #[test]

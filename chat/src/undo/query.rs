@@ -64,7 +64,7 @@ impl State {
 
     /// The action that the leader must propose next, if a period has ended or a backup was restored.
     #[must_use]
-    pub fn undo_due<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<SystemAction> {
+    pub fn undo_due(&self, time: impl Into<ExpiryTime>) -> Option<SystemAction> {
         if self.undo.is_restored {
             return Some(SystemAction::RestartUndoPeriods);
         }

@@ -32,7 +32,7 @@ impl State {
 
     /// Whether logging the uptime would end an invite or an API token. Other access waits for the next hourly entry.
     #[must_use]
-    pub fn has_outlived_access(&self, time: ExpiryTime<'_>) -> bool {
+    pub fn has_outlived_access(&self, time: ExpiryTime) -> bool {
         self.chosen_lifetimes(time.date_us).any(|it| self.uptime.has_ended(it, time.unlogged_us))
     }
 

@@ -51,7 +51,7 @@ impl UptimeTable {
     }
 
     /// Adds an interval that began after the newest row, and a row for the entry at its end.
-    pub fn add(&mut self, index: u64, time_us: u64, elapsed_us: u64) {
+    pub(crate) fn add(&mut self, index: u64, time_us: u64, elapsed_us: u64) {
         let total_us = self.newest().total_us.saturating_add(elapsed_us);
         let older = self.rows.iter().copied().filter(|row| row.total_us < total_us);
         let mut rows: Vec<Row> = Vec::with_capacity(self.rows.len() + 1);
@@ -67,13 +67,8 @@ impl UptimeTable {
     }
 
     /// Confirms the date at the newest row.
-    pub fn confirm(&mut self, date_us: u64) {
+    pub(crate) fn confirm(&mut self, date_us: u64) {
         self.confirmed = Some((self.newest().total_us, date_us));
-    }
-
-    /// Forgets the confirmed date.
-    pub const fn forget_date(&mut self) {
-        self.confirmed = None;
     }
 
     /// The newest row that is at least this old. Log time can jump anywhere between two rows, so nothing after that

@@ -22,7 +22,7 @@ use std::{
 };
 
 use election::Micros;
-use replication::{Now, SteadyClock, Watermarks};
+use replication::{CLOCK_TOLERANCE_US, Now, SteadyClock, Watermarks};
 
 pub use self::gap::{ClockBehind, ClockGap};
 use self::{gap::GapDetector, restart::RestartGap};
@@ -39,6 +39,8 @@ pub trait TimeSource: fmt::Debug + Send + Sync {
     fn boot_time(&self) -> Micros;
     /// The uncorrected wall clock, in microseconds since 1970.
     fn host_us(&self) -> u64;
+    /// The kernel's wall clock, if a time service has synchronized it.
+    fn synchronized_us(&self) -> Option<u64>;
     /// Formats a wall-clock time for people.
     fn format(&self, time_us: u64) -> String;
 }
@@ -60,8 +62,6 @@ struct ClockState {
     timestamp: Option<Running>,
     voters: usize,
     target: usize,
-    /// The cluster has other nodes, whether they vote or not.
-    has_peers: bool,
     gap: GapDetector,
     restart_gap: Option<RestartGap>,
 }
@@ -80,6 +80,11 @@ impl Running {
     }
 }
 
+/// Whether a time service vouches for this time. The node's may be another: a peer's, a filtered or a faked one.
+fn is_synchronized(source: &dyn TimeSource, time_us: u64) -> bool {
+    source.synchronized_us().is_some_and(|us| us.abs_diff(time_us) < CLOCK_TOLERANCE_US)
+}
+
 /// The clocks at one moment, in microseconds since 1970.
 struct Readings {
     /// The cluster's median, or this host's clock while that is unknown.
@@ -88,7 +93,7 @@ struct Readings {
     stamp_us: u64,
     /// The time that is checked for a gap.
     unconfirmed_us: u64,
-    /// During a gap in a cluster with other nodes: the time that replaces all of the above.
+    /// During a gap: the time that replaces all of the above.
     extrapolated_us: Option<u64>,
 }
 
@@ -225,7 +230,13 @@ impl ClockState {
     /// Reads the clocks and checks them for a gap.
     fn read(&mut self, source: &dyn TimeSource) -> Readings {
         let host_us = self.steady_host_us(source);
-        self.restart_gap.take_if(|gap| gap.has_lasted(source, self.gap.earlier));
+        let has_ended = |gap: &mut RestartGap| {
+            gap.has_lasted(source, self.gap.earlier) || is_synchronized(source, host_us)
+        };
+        if self.restart_gap.take_if(has_ended).is_some() {
+            // The step to the host's clock is no new jump.
+            self.gap = GapDetector::default();
+        }
         let restored = self.restart_gap.as_ref().map(|gap| gap.used);
         let cluster_us = restored.or(self.median).map_or(host_us, |time| time.us(source));
         let stamp_us =
@@ -233,7 +244,6 @@ impl ClockState {
         // No other clock outvotes that of a sole voter.
         let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
         let extrapolated_us = self.gap.check(source, source.monotonic(), unconfirmed_us);
-        let extrapolated_us = extrapolated_us.filter(|_| self.has_peers);
         if !self.has_gap() {
             self.gap.earlier = Micros(0);
         }

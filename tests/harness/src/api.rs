@@ -9,9 +9,10 @@
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use holdfast_client::Client;
+use jiff::Timestamp;
 use reqwest::{RequestBuilder, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
-use uuid::Uuid;
+use uuid::{NoContext, Uuid};
 
 use crate::cluster::{Cluster, eventually};
 
@@ -121,9 +122,16 @@ impl Api {
         last.unwrap()
     }
 
-    /// Like [`Self::send_with_key`], with a new key from this host's clock.
+    /// Like [`Self::send_with_key`], with a new key from this host's clock, or else from the cluster's time. That is
+    /// behind during a clock gap, which old data has unless this host's clock is synchronized.
     pub async fn send(&self, line: &str, body: Value) -> ApiResponse {
-        self.send_with_key(line, &body, Uuid::now_v7()).await
+        let response = self.send_with_key(line, &body, Uuid::now_v7()).await;
+        if response.status != 409 || !response.text().contains("request_id_ahead") {
+            return response;
+        }
+        let time: Timestamp = response.headers["holdfast-time"].to_str().unwrap().parse().unwrap();
+        let time = uuid::Timestamp::from_unix(NoContext, time.as_second().try_into().unwrap(), 0);
+        self.send_with_key(line, &body, Uuid::new_v7(time)).await
     }
 
     /// Like [`Self::send`], but returns only the JSON, which may be an error.

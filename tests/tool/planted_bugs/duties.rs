@@ -54,8 +54,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Clocks(200),
         changes: &[(
             "chat",
-            "(Some(logged), _) => «by_uptime(logged)»",
-            "by_uptime(logged).min(by_date())",
+            "|row| row.time_us).«max(confirmed)»",
+            "max(confirmed).min(by_date())",
         )],
     },
     Mutant {

@@ -13,9 +13,7 @@ use std::{
 
 use chat::limits::{REQUEST_AHEAD_US_MAX, SECOND_US};
 use replicated_log::{clock::Clock as LogClock, threads::system_time::format_time};
-pub use replicated_log::{
-    clock::ClockGap, peers::failover::ClockDoubt, threads::system_time::host_us,
-};
+pub use replicated_log::{clock::ClockGap, threads::system_time::host_us};
 use serde::Serialize;
 
 /// The node's clocks, and the chat's log time.
@@ -49,7 +47,13 @@ impl Clock {
     /// A clock that starts now.
     #[must_use]
     pub fn start() -> Self {
-        Self { log_clock: Arc::new(LogClock::start()), inner: Mutex::default() }
+        Self::new(LogClock::start())
+    }
+
+    /// A clock on top of this one.
+    #[must_use]
+    pub fn new(log_clock: LogClock) -> Self {
+        Self { log_clock: Arc::new(log_clock), inner: Mutex::default() }
     }
 
     /// Returns the clock that the replicated log must use.

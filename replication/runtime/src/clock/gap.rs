@@ -1,18 +1,17 @@
 //! Detection of clock gaps: forward jumps of more than seven days, at startup or while the node runs.
 //!
-//! A node cannot tell a long downtime from a wrong clock. Log time never goes back, so in a cluster with other
-//! nodes, time is extrapolated from the last trusted time during a gap. A single node follows its clock, because no peer
-//! could ever confirm it.
+//! A node cannot tell a long downtime from a wrong clock. Log time never goes back, so time is extrapolated from the
+//! last trusted time during a gap.
 //!
-//! A gap ends when a peer's clock agrees, an owner confirms it, the clock returns to the extrapolated time, or the
-//! node has run with it for 24 hours, which add up across restarts.
+//! A gap ends when the kernel's clock is synchronized, a peer's clock agrees, an owner confirms it, the clock returns to
+//! the extrapolated time, or the node has run with it for 24 hours, which add up across restarts.
 //! Only trusted or extrapolated times are stored, so a restart finds the gap again.
 
 use election::Micros;
 use replication::SteadyClock;
 use serde::{Deserialize, Serialize};
 
-use super::{CLOCKS_MIN, Clock, ClockState, SECOND_US, TimeSource};
+use super::{CLOCKS_MIN, Clock, ClockState, SECOND_US, TimeSource, is_synchronized};
 
 /// The longest forward jump that is trusted at once.
 pub(super) const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
@@ -67,6 +66,8 @@ impl GapDetector {
         let extrapolated_us = self.extrapolated_us(now).unwrap_or(clock_us);
         if clock_us.saturating_sub(extrapolated_us) <= JUMP_US_MAX {
             self.close("the clock was corrected");
+        } else if is_synchronized(source, clock_us) {
+            self.close("the clock is synchronized");
         } else if self.has_lasted(now) {
             self.close("the node has run for 24 hours");
         } else if self.is_open() {
@@ -124,7 +125,7 @@ impl ClockState {
 
     /// Whether no other clock vouches for this node's time.
     const fn depends_on_host(&self) -> bool {
-        self.has_gap() || !self.has_peers
+        self.has_gap() || self.target <= 1
     }
 }
 
@@ -132,17 +133,10 @@ impl Clock {
     /// Sets the time at which the node last ran; 0 means unknown. Log time is used if it is slightly newer, or if
     /// nothing is stored: after a restore, or an upgrade from 0.2.0.
     pub(super) fn resume(&self, stored_us: u64, log_time_us: u64) {
-        // The log of a single node may hold timestamps from an unconfirmed clock.
+        // Up to 0.8.0, a single node has logged timestamps from an unconfirmed clock.
         let is_plausible = stored_us == 0 || log_time_us.saturating_sub(stored_us) <= JUMP_US_MAX;
         let last_ran_us = if is_plausible { stored_us.max(log_time_us) } else { stored_us };
         self.inner().gap.trusted = (last_ran_us > 0).then(|| (last_ran_us, self.monotonic()));
-    }
-
-    pub fn set_has_peers(&self, has_peers: bool) {
-        let mut inner = self.inner();
-        inner.has_peers = has_peers;
-        // A single node follows its clock.
-        inner.restart_gap.take_if(|_| !has_peers);
     }
 
     /// The open gap, if there is one.
@@ -221,15 +215,7 @@ impl Clock {
     /// Records the median that this node computed as the leader, and returns the one to publish. That of one or two
     /// remaining voters may be a wrong clock, so the last good one takes its place. During a gap there is none.
     pub fn on_own_median(&self, median_us: u64) -> Option<u64> {
-        let mut inner = self.inner();
-        inner.read(&*self.source);
-        if !inner.has_peers {
-            // A single node follows its clock, but cannot confirm it.
-            inner.set_median(&*self.source, median_us);
-            return Some(median_us);
-        }
-        let is_usable = !inner.has_gap() || inner.voters >= CLOCKS_MIN;
-        drop(inner);
+        let is_usable = self.gap().is_none() || self.inner().voters >= CLOCKS_MIN;
         is_usable.then(|| {
             self.on_leader_median(median_us);
             self.cluster_time_us()
@@ -239,46 +225,44 @@ impl Clock {
 
 #[cfg(test)]
 mod tests {
+    use replication::Watermarks;
+
     use super::*;
-    use crate::{
-        clock::test_host::{DAY_US, Host, LOG_US},
-        threads::system_time::{SystemTime, host_us},
-    };
+    use crate::clock::test_host::{DAY_US, Host, LOG_US};
 
-    fn near(one_us: u64, other_us: u64) -> bool {
-        one_us.abs_diff(other_us) < 60 * SECOND_US
-    }
+    /// The host's clock at a restart, 90 days after the last run.
+    const HOST_US: u64 = LOG_US + 90 * DAY_US;
 
-    /// The sole voter of a cluster of `nodes`, and the time when it last ran: 90 days ago by its clock.
-    fn restarted(nodes: usize) -> (Clock, u64) {
-        let (clock, last_ran_us) = (Clock::start(), host_us() - 90 * DAY_US);
-        clock.resume(last_ran_us, last_ran_us - DAY_US);
+    /// The sole voter of a cluster of `nodes`, which last ran at `LOG_US`.
+    fn restarted(nodes: usize) -> (Clock, Host) {
+        let (host, mut stored) = (Host::new(HOST_US), Watermarks::default());
+        stored.last_ran_us = LOG_US;
+        let clock = host.restore(&stored, LOG_US - DAY_US);
         clock.set_voters(1, nodes);
-        clock.set_has_peers(nodes > 1);
-        (clock, last_ran_us)
+        (clock, host)
     }
 
     #[test]
     fn a_gap_starts_above_seven_days_and_ends_after_24_hours() {
         let (start, time_us) = (Micros(7), 20_000 * DAY_US);
         let detector = || GapDetector { trusted: Some((time_us, start)), ..GapDetector::default() };
-        assert_eq!(detector().check(&SystemTime::start(), start, time_us + JUMP_US_MAX), None);
-        assert_eq!(detector().check(&SystemTime::start(), start, time_us - 90 * DAY_US), None);
+        assert_eq!(detector().check(&Host::default(), start, time_us + JUMP_US_MAX), None);
+        assert_eq!(detector().check(&Host::default(), start, time_us - 90 * DAY_US), None);
 
         let (mut detector, jumped_us) = (detector(), time_us + JUMP_US_MAX + 1);
-        assert_eq!(detector.check(&SystemTime::start(), start, jumped_us), Some(time_us));
+        assert_eq!(detector.check(&Host::default(), start, jumped_us), Some(time_us));
         let almost = Micros(TRUSTED_AFTER.0 - SECOND_US);
         let almost_us = almost.0;
         assert_eq!(
-            detector.check(&SystemTime::start(), start.plus(almost), jumped_us + almost_us),
+            detector.check(&Host::default(), start.plus(almost), jumped_us + almost_us),
             Some(time_us + almost_us)
         );
         assert_eq!(
-            detector.check(&SystemTime::start(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
+            detector.check(&Host::default(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
             None
         );
         assert_eq!(
-            detector.check(&SystemTime::start(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
+            detector.check(&Host::default(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
             None
         );
     }
@@ -286,42 +270,68 @@ mod tests {
     #[test]
     fn a_jump_while_running_is_a_gap_until_the_clock_is_corrected() {
         let (mut detector, now, time_us) = (GapDetector::default(), Micros(7), 20_000 * DAY_US);
-        assert_eq!(detector.check(&SystemTime::start(), now, time_us), None);
-        assert_eq!(detector.check(&SystemTime::start(), now, time_us + 90 * DAY_US), Some(time_us));
-        assert_eq!(detector.check(&SystemTime::start(), now, time_us + SECOND_US), None);
+        assert_eq!(detector.check(&Host::default(), now, time_us), None);
+        assert_eq!(detector.check(&Host::default(), now, time_us + 90 * DAY_US), Some(time_us));
+        assert_eq!(detector.check(&Host::default(), now, time_us + SECOND_US), None);
         assert!(detector.open.is_none());
     }
 
     #[test]
-    fn a_survivor_continues_from_the_stored_time_until_an_owner_confirms() {
-        let (clock, last_ran_us) = restarted(3);
-        assert_eq!(clock.on_own_median(clock.now().wall.0), None);
-        for time_us in [clock.now().wall.0, clock.cluster_time_us(), clock.trusted_us()] {
-            assert!(near(time_us, last_ran_us));
-        }
-        assert_eq!((clock.due_us(), clock.median_ahead_s()), (None, None));
-        assert!(near(clock.confirm().unwrap(), host_us()));
-        for time_us in [clock.now().wall.0, clock.trusted_us(), clock.due_us().unwrap()] {
-            assert!(near(time_us, host_us()));
+    fn a_sole_voter_continues_from_the_stored_time_until_an_owner_confirms() {
+        for nodes in [1, 3] {
+            let (clock, _) = restarted(nodes);
+            assert_eq!(clock.on_own_median(clock.now().wall.0), None);
+            assert_eq!(
+                [clock.now().wall.0, clock.cluster_time_us(), clock.trusted_us()],
+                [LOG_US; 3]
+            );
+            assert_eq!((clock.due_us(), clock.median_ahead_s()), (None, None));
+            assert_eq!(clock.estimate_us(), HOST_US, "one-time codes work after a holiday");
+            assert_eq!(clock.confirm(), Ok(HOST_US));
+            assert_eq!(
+                [clock.now().wall.0, clock.trusted_us(), clock.due_us().unwrap()],
+                [HOST_US; 3]
+            );
         }
     }
 
     #[test]
-    fn a_single_node_follows_its_clock_and_finds_the_gap_again_after_a_restart() {
-        let (clock, last_ran_us) = restarted(1);
-        clock.on_own_median(clock.now().wall.0);
-        assert!(clock.gap().is_some() && near(clock.cluster_time_us(), host_us()));
-        assert!(near(clock.now().wall.0, host_us()) && near(clock.trusted_us(), last_ran_us));
-        let again = Clock::start();
-        again.resume(clock.trusted_us(), host_us());
-        assert_eq!(again.due_us(), None);
+    fn one_wrong_boot_of_a_single_node_leaves_no_trace() {
+        let (clock, mut stored) = (restarted(1).0, Watermarks::default());
+        clock.save_times(&mut stored);
+        let again = Host::new(LOG_US + DAY_US).restore(&stored, clock.now().wall.0);
+        assert_eq!((again.gap(), again.due_us()), (None, Some(LOG_US + DAY_US)));
+    }
+
+    #[test]
+    fn a_synchronized_clock_ends_a_gap_if_its_time_is_the_nodes() {
+        for nodes in [1, 3] {
+            let (clock, host) = restarted(nodes);
+            host.synchronize(HOST_US - 60 * SECOND_US);
+            assert_eq!((clock.now().wall.0, clock.due_us()), (LOG_US, None));
+            host.synchronize(HOST_US);
+            assert_eq!((clock.gap(), clock.on_own_median(HOST_US)), (None, Some(HOST_US)));
+            assert_eq!([clock.now().wall.0, clock.trusted_us()], [HOST_US; 2]);
+        }
+    }
+
+    #[test]
+    fn a_time_service_that_corrects_the_clock_does_not_vouch_for_the_wrong_time() {
+        let (clock, host) = restarted(1);
+        assert!(clock.gap().is_some());
+        host.run_for(SECOND_US);
+        host.set(LOG_US + 14 * DAY_US);
+        host.synchronize(LOG_US + 14 * DAY_US);
+        assert_eq!(clock.now().wall.0, LOG_US + SECOND_US);
+        host.run_for(30 * SECOND_US);
+        assert_eq!((clock.now().wall.0, clock.gap()), (host.host_us(), None));
     }
 
     #[test]
     fn the_hours_with_a_gap_add_up_across_restarts_unless_the_clock_jumps_again() {
         const HOURS_US: u64 = 9 * 3_600 * SECOND_US;
         for (break_us, expected) in [(DAY_US, [true, true, false]), (8 * DAY_US, [true; 3])] {
-            let mut stored = replication::Watermarks::default();
+            let mut stored = Watermarks::default();
             stored.last_ran_us = LOG_US;
             let has_gap = [0, 1, 2].map(|day| {
                 let host = Host::new(LOG_US + 8 * DAY_US + day * (break_us + HOURS_US));
@@ -329,7 +339,7 @@ mod tests {
                 assert!(clock.gap().is_some());
                 host.run_for(HOURS_US);
                 clock.save_times(&mut stored);
-                stored = replication::Watermarks::decode(&stored.encode()).unwrap();
+                stored = Watermarks::decode(&stored.encode()).unwrap();
                 clock.gap().is_some()
             });
             assert_eq!(has_gap, expected);
@@ -338,26 +348,22 @@ mod tests {
 
     #[test]
     fn a_peer_confirms_or_corrects_the_clock() {
-        let (clock, last_ran_us) = restarted(3);
-        clock.on_peer_time(last_ran_us + 30 * DAY_US, false);
-        clock.on_peer_time(last_ran_us - 30 * DAY_US, false);
+        let (clock, _) = restarted(3);
+        clock.on_peer_time(LOG_US + 30 * DAY_US, false);
+        clock.on_peer_time(LOG_US - 30 * DAY_US, false);
         assert!(clock.gap().is_some(), "these agree with neither time");
-        clock.on_peer_time(host_us(), false);
-        assert!(near(clock.due_us().unwrap(), host_us()));
+        clock.on_peer_time(HOST_US, false);
+        assert_eq!(clock.due_us(), Some(HOST_US));
 
-        let (clock, last_ran_us) = restarted(3);
-        clock.on_peer_time(last_ran_us + DAY_US, false);
-        assert!(near(clock.due_us().unwrap(), last_ran_us + DAY_US));
-        assert!(near(clock.now().wall.0, last_ran_us + DAY_US));
+        let (clock, _) = restarted(3);
+        clock.on_peer_time(LOG_US + DAY_US, false);
+        assert_eq!([clock.due_us().unwrap(), clock.now().wall.0], [LOG_US + DAY_US; 2]);
     }
 
     #[test]
     fn log_time_is_used_if_no_time_was_stored() {
-        for (log_time_us, has_gap) in
-            [(0, false), (host_us(), false), (host_us() - 8 * DAY_US, true)]
-        {
-            let clock = Clock::start();
-            clock.resume(0, log_time_us);
+        for (log_time_us, has_gap) in [(0, false), (LOG_US, false), (LOG_US - 8 * DAY_US, true)] {
+            let clock = Host::new(LOG_US).restore(&Watermarks::default(), log_time_us);
             assert_eq!(clock.gap().is_some(), has_gap, "{log_time_us}");
         }
     }
@@ -368,7 +374,6 @@ mod tests {
             let host = Host::new(LOG_US + 300 * DAY_US);
             let clock = host.restore(&Default::default(), LOG_US);
             clock.set_voters(1, nodes);
-            clock.set_has_peers(nodes > 1);
             clock.on_own_median(clock.now().wall.0);
             host.set(LOG_US + DAY_US);
             assert_eq!(clock.confirm(), Ok(LOG_US + DAY_US));

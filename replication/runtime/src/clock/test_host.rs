@@ -19,6 +19,8 @@ pub(super) const UPTIME_US: u64 = 500 * SECOND_US;
 pub(crate) struct Host {
     wall_us: Arc<AtomicU64>,
     elapsed_us: Arc<AtomicU64>,
+    /// The kernel's clock at the start, or 0 while it is not synchronized.
+    kernel_us: Arc<AtomicU64>,
 }
 
 impl TimeSource for Host {
@@ -34,6 +36,11 @@ impl TimeSource for Host {
         self.wall_us.load(Relaxed)
     }
 
+    fn synchronized_us(&self) -> Option<u64> {
+        let start_us = self.kernel_us.load(Relaxed);
+        (start_us > 0).then(|| start_us + self.elapsed_us.load(Relaxed))
+    }
+
     fn format(&self, time_us: u64) -> String {
         time_us.to_string()
     }
@@ -44,16 +51,19 @@ impl Host {
         Self { wall_us: Arc::new(wall_us.into()), ..Self::default() }
     }
 
-    /// Starts a node that has peers, and does not know the voters yet.
+    /// Starts a node that does not know the voters yet.
     pub(super) fn restore(&self, stored: &Watermarks, log_time_us: u64) -> Clock {
         let clock = Clock::new(Arc::new(self.clone()));
         clock.restore(stored, log_time_us);
-        clock.set_has_peers(true);
         clock
     }
 
     pub(super) fn set(&self, wall_us: u64) {
         self.wall_us.store(wall_us, Relaxed);
+    }
+
+    pub(super) fn synchronize(&self, kernel_us: u64) {
+        self.kernel_us.store(kernel_us - self.elapsed_us.load(Relaxed), Relaxed);
     }
 
     pub(crate) fn run_for(&self, us: u64) {

@@ -20,18 +20,6 @@ pub struct FailoverReport {
     pub clock_gap: Option<ClockGap>,
 }
 
-/// A node of release 0.6.0 has restarted with a clock that was wrong. Later releases report a clock gap instead.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct ClockDoubt {
-    /// The time that the host's clock showed at the restart.
-    pub host: String,
-    /// The time that it was then, if that clock was still as wrong as before.
-    pub with_offset: String,
-    /// The time from which the node has continued.
-    pub used: String,
-}
-
 /// The state of a node's fence command since the node started.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -94,8 +82,7 @@ impl PeerRecord {
 impl Reports {
     pub(crate) fn has_clock_gap(&self, node: NodeId) -> bool {
         let is_unconfirmed = |Report { extension, .. }: &Report| {
-            extension.clock_doubt.is_some()
-                || extension.failover.as_ref().is_some_and(|it| it.clock_gap.is_some())
+            extension.failover.as_ref().is_some_and(|it| it.clock_gap.is_some())
         };
         super::reported(&self.nodes(), is_unconfirmed).contains(&node.0)
     }

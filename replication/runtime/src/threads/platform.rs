@@ -28,6 +28,24 @@ mod linux {
     /// A monotonic clock that keeps running while the host is suspended.
     pub const BOOT_CLOCK: ClockId = ClockId::Boottime;
 
+    /// The kernel's estimate of its clock's error has this value until a time service lowers it, and after every manual
+    /// change. `timedatectl` uses the same test, because chrony may leave the flag `STA_UNSYNC` set.
+    const UNSYNCHRONIZED_ERROR_US: libc::c_long = 16_000_000;
+
+    /// Returns the kernel's time in seconds since 1970, if its clock is synchronized and a sandbox allows the call.
+    #[must_use]
+    pub fn synchronized_time_s() -> Option<u64> {
+        // SAFETY: `timex` has only integers, so zeros are valid. The call writes only to it, and no mode is set, so it
+        // changes nothing in the kernel.
+        #[expect(unsafe_code, reason = "neither rustix nor nix has adjtimex")]
+        let (result, timex) = unsafe {
+            let mut timex: libc::timex = std::mem::zeroed();
+            (libc::adjtimex(&raw mut timex), timex)
+        };
+        let is_synchronized = result >= 0 && timex.maxerror < UNSYNCHRONIZED_ERROR_US;
+        u64::try_from(timex.time.tv_sec).ok().filter(|_| is_synchronized)
+    }
+
     /// Lowers the priority of the current thread. A failure is harmless, and only logged.
     pub fn lower_thread_priority(nice: i32) {
         if let Err(error) = setpriority_process(None, nice) {
@@ -46,6 +64,12 @@ mod linux {
     #[must_use]
     pub fn file_system(path: &Path) -> Option<i128> {
         statfs(path).ok().map(|found| found.f_type.into())
+    }
+
+    /// Returns the random id that the kernel has drawn at this boot.
+    #[must_use]
+    pub fn boot_id() -> Option<Vec<u8>> {
+        fs::read("/proc/sys/kernel/random/boot_id").ok()
     }
 
     /// Returns the number of this process's pages that are resident.
@@ -108,6 +132,12 @@ mod portable {
     pub const BOOT_CLOCK: ClockId = ClockId::Monotonic;
     const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+    /// Returns `None`, because there is no portable call for it.
+    #[must_use]
+    pub const fn synchronized_time_s() -> Option<u64> {
+        None
+    }
+
     /// Does nothing, because `setpriority` would slow the whole process.
     pub const fn lower_thread_priority(_nice: i32) {}
 
@@ -117,6 +147,12 @@ mod portable {
     /// Returns `None`, because every system numbers its file systems differently.
     #[must_use]
     pub const fn file_system(_path: &Path) -> Option<i128> {
+        None
+    }
+
+    /// Returns `None`, because there is no portable call for it. Every restart then counts as a reboot.
+    #[must_use]
+    pub const fn boot_id() -> Option<Vec<u8>> {
         None
     }
 

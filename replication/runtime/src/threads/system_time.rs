@@ -36,6 +36,10 @@ impl TimeSource for SystemTime {
         host_us()
     }
 
+    fn synchronized_us(&self) -> Option<u64> {
+        super::platform::synchronized_time_s()?.checked_mul(1_000_000)
+    }
+
     fn format(&self, time_us: u64) -> String {
         format_time(time_us)
     }

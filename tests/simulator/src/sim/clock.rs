@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -105,6 +105,7 @@ pub(crate) struct SimTime {
     monotonic: AtomicU64,
     boot_time: AtomicU64,
     wall: AtomicU64,
+    is_synchronized: AtomicBool,
 }
 
 impl SimTime {
@@ -118,6 +119,7 @@ impl SimTime {
         self.monotonic.store(clocks.monotonic(*at).0, Ordering::Relaxed);
         self.boot_time.store(clocks.boot_time_us(*at) + clocks.uptime_shift_us, Ordering::Relaxed);
         self.wall.store(clocks.wall_us(*at), Ordering::Relaxed);
+        self.is_synchronized.store(clocks.is_synchronized(*at), Ordering::Relaxed);
     }
 }
 
@@ -132,6 +134,10 @@ impl TimeSource for SimTime {
 
     fn host_us(&self) -> u64 {
         self.wall.load(Ordering::Relaxed)
+    }
+
+    fn synchronized_us(&self) -> Option<u64> {
+        self.is_synchronized.load(Ordering::Relaxed).then(|| self.host_us())
     }
 
     fn format(&self, time_us: u64) -> String {
@@ -170,6 +176,12 @@ impl Clocks {
 
     pub(crate) const fn is_wrong(&self) -> bool {
         self.is_wrong
+    }
+
+    /// Whether the kernel reports a synchronized clock. The nodes with an exact rate have a time service, which also
+    /// vouches for every time of [`Self::set_start`], however wrong.
+    pub(super) const fn is_synchronized(&self, at: Micros) -> bool {
+        self.rate == 1_000_000 && !self.is_wrong && !self.is_in_jump(at)
     }
 
     /// Makes the wall clock faulty, with an offset of minutes to days.

@@ -1,6 +1,6 @@
 //! Wrong clocks across restarts, and the checks that they neither move log time ahead nor cause writes.
 
-use chat::limits::{LEVEL_16, SECOND_US};
+use chat::limits::{DAY_US, LEVEL_16, SECOND_US};
 use election::{Micros, NodeId};
 
 use super::{
@@ -13,6 +13,8 @@ use super::{
 
 /// A node ignores a smaller difference between two readings of the time.
 const TOLERANCE_S: u64 = 10;
+/// The longest step of the time at a start: a jump that is no gap, after a log time that is as far ahead.
+const STEP_US_MAX: u64 = 2 * 7 * DAY_US + TOLERANCE_S * SECOND_US;
 /// An idle cluster commits nothing for this long, which is several rounds of every worker.
 const IDLE_US: u64 = 1_200_000;
 /// The periods of that length within which it must have become idle.
@@ -96,6 +98,22 @@ impl World {
                 "node {id} restarts with the time {time_us} us, ahead of every correct clock"
             ));
         }
+        self.check_clock_gap(id, time_us)
+    }
+
+    /// Checks that only a time service makes a starting node believe a long jump, whatever the size of its cluster.
+    fn check_clock_gap(&mut self, id: NodeId, time_us: u64) -> Checked {
+        let (node, at) = (&self.nodes[&id], self.queue.now());
+        let last_ran_us = node.watermarks.last_ran_us;
+        if last_ran_us == 0 || time_us <= last_ran_us + STEP_US_MAX {
+            return Ok(());
+        }
+        if !node.clocks.is_synchronized(at) {
+            return violated(format!(
+                "node {id} last ran at {last_ran_us} us, and restarts at {time_us} us"
+            ));
+        }
+        self.trace.count("a synchronized clock ended a gap");
         Ok(())
     }
 

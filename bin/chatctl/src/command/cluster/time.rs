@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use chat::limits::{LEVEL_17, SHOWN_TIME_TOLERANCE_US};
+use chat::limits::SHOWN_TIME_TOLERANCE_US;
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, civil::Date};
 use serde::Deserialize as _;
@@ -27,10 +27,8 @@ pub(crate) struct ConfirmTimeArgs {
     yes: bool,
 }
 
-/// Release 0.6.0 reports some clock gaps as a doubt.
 pub(super) fn has_clock_gap(node: &NodeStatus) -> bool {
-    let fields = NodeFields::from(&node.more);
-    fields.clock_gap.or(fields.clock_doubt).is_some()
+    NodeFields::from(&node.more).clock_gap.is_some()
 }
 
 /// The last line of the status: the cluster's time, and the responding node's clock if that differs.
@@ -50,9 +48,7 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     let client = app.client()?;
     let status = client.cluster().await?;
     let cluster_time = client.cluster_time();
-    // Below that level, only the leader remembers a confirmed date.
-    let leader = status.leader.filter(|_| status.level < Some(LEVEL_17));
-    let nodes = status.nodes.iter().filter(|it| has_clock_gap(it) || leader == Some(it.id));
+    let nodes = status.nodes.iter().filter(|it| has_clock_gap(it));
     let mut clients: Vec<Client> = nodes.map(|node| connect(client, &status, node)).collect();
     if clients.is_empty() {
         clients.push(client.clone());
@@ -70,7 +66,7 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
             return Err(ClientError::usage("the date was not confirmed; nothing was done"));
         }
     } else {
-        // A single node's time follows its clock, so only the gap shows that the two have differed.
+        // The time of a single node of 0.8.0 follows its clock, so only the gap shows that the two have differed.
         let trusted = cluster_time.as_deref().filter(|_| !status.nodes.iter().any(has_clock_gap));
         let check = |it| check_unattended(app, it, trusted);
         previews.iter().flatten().try_for_each(check)?;

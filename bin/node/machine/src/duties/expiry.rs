@@ -10,7 +10,7 @@ use std::time::Duration;
 use chat::{
     Body, ConversationId, SystemAction,
     email::MailStep,
-    limits::{LEVEL_4, LEVEL_6, LEVEL_7, LEVEL_15, LEVEL_17, REQUEST_AHEAD_US_MAX, SECOND_US},
+    limits::{LEVEL_17, SECOND_US},
     uptime::{ExpiryTime, Uptime},
 };
 
@@ -24,29 +24,29 @@ const CONVERSATIONS_MAX: usize = 1_000;
 /// The least uptime that is logged for the sake of an item, so that there is at most one such entry per poll.
 const UNLOGGED_US_MIN: u64 = SECOND_US / 2;
 
-type Search = fn(&mut Expiry, &Node<'_>, ExpiryTime<'_>) -> Option<Body>;
+type Search = fn(&mut Expiry, &Node<'_>, ExpiryTime) -> Option<Body>;
 
-/// The searches of a round, each with its feature level. It begins again after each success, and continues with the
-/// next search after a failure, so that one kind of item cannot block the others.
-const SEARCHES: [(u16, Search); 8] = [
+/// The searches of a round. It begins again after each success, and continues with the next search after a failure, so
+/// that one kind of item cannot block the others.
+const SEARCHES: [Search; 8] = [
     // Guests are first, because their open pages wait for it.
-    (LEVEL_15, |_, node, _| {
+    |_, node, _| {
         node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest).map(Body::System)
-    }),
-    (LEVEL_17, |duty, node, _| {
+    },
+    |duty, node, _| {
         duty.counter.due(node.state, node.now().wall_us, duty.trusted_downtime).map(body_of)
-    }),
-    (LEVEL_15, |_, node, time| node.state.undo_due(time).map(Body::System)),
-    (LEVEL_15, |_, node, _| {
+    },
+    |_, node, time| node.state.undo_due(time).map(Body::System),
+    |_, node, _| {
         node.state.unneeded_mails(node.clock.due_us()?).next()?;
         Some(Body::System(SystemAction::Mail(MailStep::Sweep)))
-    }),
-    (LEVEL_4, Expiry::expired_messages),
-    (LEVEL_15, |_, node, time| {
+    },
+    Expiry::expired_messages,
+    |_, node, time| {
         node.state.author_of_expired_item(time).map(SystemAction::ExpireScheduled).map(Body::System)
-    }),
-    (LEVEL_6, |_, node, time| expired_files(node, time)),
-    (LEVEL_17, Expiry::expiring_uptime),
+    },
+    |_, node, time| node.state.files_due(time).map(Body::FileTick),
+    Expiry::expiring_uptime,
 ];
 
 /// The duty that deletes. It has one proposal in flight at a time.
@@ -82,8 +82,8 @@ impl Duty for Expiry {
     }
 
     fn step(&mut self, node: &Node<'_>, event: Event<Self>) -> Vec<Effect<Self>> {
-        let (state, leads) = (node.state, node.leads());
-        self.counter.poll(state, node.monotonic, leads.then_some(node.status.term.0));
+        let state = node.state;
+        self.counter.poll(state, node.monotonic);
         self.is_new = state.uptime().is_none_or(|it| it.index() == 0) && !state.has_content();
         let first = match (event, self.in_flight) {
             (Event::Sent(..), _) => {
@@ -94,12 +94,13 @@ impl Duty for Expiry {
             (Event::Proposed(_, Proposed::Accepted), _) | (_, None) => 0,
             (Event::Proposed(..), Some(failed)) => failed + 1,
         };
-        let local = self.counter.local();
-        let time = ExpiryTime { local: Some(&local), ..date_us(node).into() };
+        // Below that level the fold deletes by the date, which may be wrong.
+        let is_active = node.leads() && node.status.level >= LEVEL_17;
+        let time = date_us(node).into();
         let searches = SEARCHES.iter().enumerate().skip(first);
         let (found, body) = searches
-            .filter(|(_, (level, _))| leads && node.status.level >= *level)
-            .find_map(|(at, (_, search))| Some((at, search(self, node, time)?)))
+            .filter(|_| is_active)
+            .find_map(|(at, search)| Some((at, search(self, node, time)?)))
             .unzip();
         self.in_flight = found;
         let mut effects = Vec::from_iter(body.map(Effect::Propose));
@@ -118,14 +119,14 @@ impl Expiry {
         Self { counter, trusted_downtime, ..Self::default() }
     }
 
-    fn expired_messages(&mut self, node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
+    fn expired_messages(&mut self, node: &Node<'_>, time: ExpiryTime) -> Option<Body> {
         let (tick, next) = node.state.due(self.after, CONVERSATIONS_MAX, time);
         (self.searched_after, self.after) = (self.after, next);
         tick.map(Body::Tick)
     }
 
     /// The counted uptime, if logging it makes something expire.
-    fn expiring_uptime(&mut self, node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
+    fn expiring_uptime(&mut self, node: &Node<'_>, time: ExpiryTime) -> Option<Body> {
         let state = node.state;
         let uptime =
             self.counter.command(state, None).filter(|it| it.elapsed_us >= UNLOGGED_US_MIN)?;
@@ -147,17 +148,7 @@ const fn body_of(uptime: Uptime) -> Body {
     Body::System(SystemAction::Uptime(uptime))
 }
 
-/// The date that imported messages need besides the uptime. Below level 17 the fold selects more by its own date, so
-/// there a clock gap pauses deletion.
+/// The date that imported messages need besides the uptime.
 fn date_us(node: &Node<'_>) -> u64 {
-    let trusted = || node.state.uptime().map(|_| node.clock.trusted_us().min(node.now().wall_us));
-    node.clock.due_us().or_else(trusted).unwrap_or(0)
-}
-
-fn expired_files(node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
-    let is_log_ahead =
-        node.state.time_us() > node.now().wall_us.saturating_add(REQUEST_AHEAD_US_MAX);
-    // Below `LEVEL_7` the fold selects the expired files by log time.
-    let is_safe = !is_log_ahead || node.status.level >= LEVEL_7;
-    node.state.files_due(time).filter(|_| is_safe).map(Body::FileTick)
+    node.clock.due_us().unwrap_or_else(|| node.clock.trusted_us().min(node.now().wall_us))
 }

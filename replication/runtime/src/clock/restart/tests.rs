@@ -78,13 +78,27 @@ fn a_peer_an_owner_or_a_median_confirms_the_later_reading() {
 
 #[test]
 fn a_day_of_running_confirms_a_clock_unless_it_precedes_the_last_run() {
-    for (clock_at, used) in [(96, 120), (-72, 24)] {
+    for (clock_at, used) in [(96, 120), (960, 984), (-72, 24)] {
         let (host, mut stored) = (Host::new(hour(clock_at)), Watermarks::default());
         (stored.clock_ahead_s, stored.last_ran_us) = (-72 * 3_600, hour(0));
         let clock = host.restore(&stored, hour(0));
         clock.set_voters(1, 3);
         host.run_for(TRUSTED_AFTER.0);
         assert_eq!(clock.now().wall.0, hour(used));
+    }
+}
+
+#[test]
+fn a_synchronized_clock_is_trusted_even_if_it_precedes_the_last_run() {
+    for clock_at in [96, -72] {
+        let (host, mut stored) = (Host::new(hour(clock_at)), Watermarks::default());
+        (stored.clock_ahead_s, stored.last_ran_us) = (-72 * 3_600, hour(0));
+        let clock = host.restore(&stored, hour(0));
+        clock.set_voters(1, 3);
+        host.synchronize(hour(1));
+        assert!(clock.gap().is_some(), "the kernel has another time");
+        host.synchronize(hour(clock_at));
+        assert_eq!((clock.now().wall.0, clock.gap()), (hour(clock_at), None));
     }
 }
 
@@ -111,9 +125,9 @@ fn nothing_is_due_before_the_leaders_timestamp() {
 #[test]
 fn an_offset_of_a_few_seconds_is_not_restored() {
     for (ahead_s, is_restored) in [(9, false), (-9, false), (10, true), (-10, true)] {
-        let (clock, mut stored) = (Clock::start(), Watermarks::default());
+        let mut stored = Watermarks::default();
         stored.clock_ahead_s = ahead_s;
-        clock.restore(&stored, 0);
+        let clock = Host::new(hour(0)).restore(&stored, 0);
         assert_eq!(clock.gap().is_some(), is_restored, "{ahead_s}");
     }
 }

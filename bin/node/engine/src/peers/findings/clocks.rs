@@ -5,7 +5,7 @@ use chat::limits::{DAY_US, SECOND_US, SHOWN_TIME_TOLERANCE_US};
 
 use super::{Code, NodeFinding};
 use crate::{
-    clock::FrozenTimestamps,
+    clock::{ClockGap, FrozenTimestamps},
     peers::{ClusterView, NodeView},
 };
 
@@ -34,13 +34,11 @@ fn difference(view: &ClusterView) -> Option<NodeFinding> {
     Some(Code::ClocksDiffer.finding(detail, Advice::clocks_differ([slow.into(), fast.into()])))
 }
 
-/// Release 0.6.0 reports some clock gaps as a doubt.
 fn gap(node: &NodeView) -> Option<NodeFinding> {
-    let doubt = node.clock_doubt.as_ref().map(|it| (&it.with_offset, &it.host));
-    let (from, to) = node.clock_gap.as_ref().map(|it| (&it.from, &it.to)).or(doubt)?;
+    let ClockGap { from, to } = node.clock_gap.as_ref()?;
     let detail = format!(
-        "the clock of node {} jumped from {from} to {to}, and is not trusted yet: that takes another node that agrees, \
-         or 24 hours of uptime",
+        "the clock of node {} jumped from {from} to {to}, and is not trusted yet: that takes a synchronized \
+         clock, another node that agrees, or 24 hours of uptime",
         node.id
     );
     Some(Code::ClockUntrusted.finding(detail, Advice::clock_gap(node.id.into())).on(node.id))

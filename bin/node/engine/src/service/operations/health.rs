@@ -4,7 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use advice::{Advice, On};
 use election::{Index, NodeId};
-use replicated_log::{node::corruption, peers::links::Cause, threads::system_time::format_time};
+use replicated_log::{node::corruption, peers::links::Cause};
 
 use crate::{
     clock::utc::rfc3339_seconds,
@@ -37,10 +37,6 @@ impl Service {
     pub(super) fn cluster_without_findings(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
-        let uncertain_us = {
-            let state = self.inner.fold.state();
-            state.uncertain_since_us().filter(|_| state.uptime().is_none())
-        };
         let overdue_s = self.metrics().jobs.retention_overdue.get();
         let overdue_h = overdue_s / 3_600;
         let certificates = &self.metrics().certificates;
@@ -53,7 +49,6 @@ impl Service {
         ClusterView {
             highest_node_id: view.nodes.iter().map(|node| node.id).chain([recorded_id]).max(),
             times_stand: self.inner.clock.frozen_timestamps(),
-            uncertain_since: uncertain_us.map(format_time),
             expiry_delay_s: (overdue_s > 0).then_some(overdue_s),
             clock_difference_s: self.clock_difference_s(),
             public: self.inner.public.clone(),

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use chat::{
     Body, Command, Rejection, Role, State, SystemAction,
-    limits::{LEVEL_16, LEVEL_17, SECOND_US, SHOWN_TIME_TOLERANCE_US},
-    uptime::ExpiryTime,
+    limits::{LEVEL_17, SECOND_US, SHOWN_TIME_TOLERANCE_US},
 };
 use election::NodeId;
 use replicated_log::clock::ClockBehind;
@@ -44,13 +43,6 @@ impl Service {
             self.inner.clock.confirmable_us().ok()?.checked_signed_diff(self.clock_us())?;
         (ahead_us.unsigned_abs() > SHOWN_TIME_TOLERANCE_US)
             .then(|| ahead_us / SECOND_US.cast_signed())
-    }
-
-    /// Whether retention waits for more uptime or a confirmed date. Below level 17 only the leader knows that.
-    pub(crate) fn awaits_confirmation(&self, state: &State) -> bool {
-        let local = self.shared.uptime.local();
-        let time = ExpiryTime { local: Some(&local), ..self.inner.clock.aging_us().into() };
-        state.awaits_confirmation(time)
     }
 }
 
@@ -103,7 +95,7 @@ impl RequestContext {
         Ok((self.service.inner.me, had_gap || is_confirmed, date_us))
     }
 
-    /// Lets retention use this date. Returns false below level 17, unless this node leads.
+    /// Lets retention use this date. Returns false below level 17, where nothing expires.
     async fn confirm_date(&self, date_us: u64) -> Result<bool, ServiceError> {
         let (service, counter) = (&self.service, &self.service.shared.uptime);
         let submit = async |action| {
@@ -118,18 +110,6 @@ impl RequestContext {
                 result => return result.map(|_| true),
             }
         }
-        if !service.is_leader() || self.read_untracked(|state| state.uptime().is_some()) {
-            return Ok(false);
-        }
-        let (term, level) = {
-            let core = service.inner.core.borrow();
-            (core.term.0, core.level)
-        };
-        let end = self.read_untracked(|state| state.end_of_uncertain_time(date_us));
-        if let Some(end) = end.filter(|_| level >= LEVEL_16) {
-            submit(SystemAction::UncertainTime(end)).await?;
-        }
-        counter.confirm_locally(date_us, term);
-        Ok(true)
+        Ok(false)
     }
 }

@@ -26,15 +26,11 @@ struct Count {
     /// The latest `Uptime` at that poll.
     after: u64,
     elapsed_us: u64,
-    /// Below level 17, the table that the log lacks.
-    local: UptimeTable,
-    /// The term in which this node led when the date in that table was confirmed.
-    confirmed_in: Option<u64>,
 }
 
 impl UptimeCounter {
-    /// Counts the time since the last poll. `led_term` is the term, if this node leads.
-    pub(super) fn poll(&self, state: &State, now: Duration, led_term: Option<u64>) {
+    /// Counts the time since the last poll.
+    pub(super) fn poll(&self, state: &State, now: Duration) {
         let mut count = self.count();
         let passed = count.polled.replace(now).map(|before| now.saturating_sub(before));
         let passed_us = micros(passed.unwrap_or_default()).min(POLL_US_MAX);
@@ -42,10 +38,7 @@ impl UptimeCounter {
             Some(index) if index == count.after => count.elapsed_us += passed_us,
             // Some of that time preceded the entry, and may be counted there.
             Some(index) => (count.after, count.elapsed_us) = (index, 0),
-            None => count.local.add(state.applied(), state.time_us(), passed_us),
-        }
-        if count.confirmed_in != led_term {
-            count.local.forget_date();
+            None => {}
         }
     }
 
@@ -85,20 +78,6 @@ impl UptimeCounter {
         self.command(state, None).filter(|it| it.elapsed_us >= least_us)
     }
 
-    /// Below level 17, confirms the date for as long as this node leads in this term.
-    pub fn confirm_locally(&self, date_us: u64, term: u64) {
-        let mut count = self.count();
-        // The running interval has already passed by that date.
-        (count.polled, count.confirmed_in) = (None, Some(term));
-        count.local.confirm(date_us);
-    }
-
-    /// The table by which this node deletes below level 17.
-    #[must_use]
-    pub fn local(&self) -> UptimeTable {
-        self.count().local.clone()
-    }
-
     fn count(&self) -> MutexGuard<'_, Count> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -114,7 +93,7 @@ fn micros(duration: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use chat::{Action, Body, Genesis, Setting, SystemAction, TeamAction, limits::DAY_US};
+    use chat::{Action, Body, Setting, SystemAction, TeamAction, limits::DAY_US};
 
     use super::*;
     use crate::duties::test_team::{ANN, Team};
@@ -126,10 +105,10 @@ mod tests {
         let (counter, mut logged) = (UptimeCounter::default(), Vec::new());
         for second in (0..=hours * 3_600).step_by(5) {
             team.now.wall_us += if second > 0 { POLL_US_MAX } else { 0 };
-            counter.poll(&team.state, Duration::from_secs(second), Some(1));
+            counter.poll(&team.state, Duration::from_secs(second));
             if let Some(uptime) = counter.due(&team.state, team.now.wall_us, trusted) {
                 team.apply(Body::System(SystemAction::Uptime(uptime)));
-                counter.poll(&team.state, Duration::from_secs(second), Some(1));
+                counter.poll(&team.state, Duration::from_secs(second));
                 logged.push(uptime);
             }
         }
@@ -179,18 +158,8 @@ mod tests {
         let (team, counter) = (Team::new(), UptimeCounter::default());
         for day in 0..=12 {
             assert_eq!(counter.at_stop(&team.state, 0), None);
-            counter.poll(&team.state, Duration::from_hours(24 * day), None);
+            counter.poll(&team.state, Duration::from_hours(24 * day));
         }
         assert_eq!(counter.at_stop(&team.state, 0).unwrap().elapsed_us, 12 * POLL_US_MAX);
-    }
-
-    #[test]
-    fn an_election_ends_a_confirmation_below_level_17() {
-        let (state, counter) = (State::new(Genesis::default()), UptimeCounter::default());
-        counter.confirm_locally(DAY_US, 1);
-        for (term, is_confirmed) in [(1, true), (2, false)] {
-            counter.poll(&state, Duration::ZERO, Some(term));
-            assert_eq!(counter.local().confirmed().is_some(), is_confirmed);
-        }
     }
 }
