@@ -3,11 +3,14 @@
 //! A record's id is the index of its entry, or the next free number: a batch has a record for each part, so ids can be
 //! ahead of the log for a while.
 
-use alloc::{collections::BTreeMap, string::String, vec::Vec};
+mod view;
+
+use alloc::collections::BTreeMap;
 use core::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::view::AuditView;
 use crate::{
     accounts::{Role, registration::Registration},
     apply::Entry,
@@ -16,9 +19,8 @@ use crate::{
     conversations::Kind,
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
-    limits::{self, LEVEL_7, LEVEL_17, LEVEL_18, shrinkable},
+    limits::{LEVEL_7, LEVEL_17, LEVEL_18, shrinkable},
     name::Name,
-    permissions::Permission,
     rejection::Rejection,
     retention::RetentionPolicy,
     settings::Setting,
@@ -34,7 +36,7 @@ pub const AUDIT_PER_MEMBER_MAX: usize = shrinkable(1_000);
 pub const AUDIT_SCHEDULED_BACKUPS_MAX: usize = shrinkable(1_000);
 
 /// The actor of an entry that no user caused. No account has this id, because the log starts at index 1.
-const NO_ACCOUNT: AccountId = AccountId(0);
+pub(crate) const NO_ACCOUNT: AccountId = AccountId(0);
 
 /// An audit log entry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -163,7 +165,7 @@ pub enum AuditAction {
         /// True for its creation, false for its revocation.
         created: bool,
     },
-    /// Someone's second factor was removed, by an admin or with an operator's rescue code.
+    /// Someone's second factor was removed, by an admin, or with a rescue code of a release up to 0.8.0.
     SecondFactorRemoved {
         /// The account.
         account: AccountId,
@@ -270,6 +272,11 @@ pub enum AuditAction {
         /// That deleted account.
         account: AccountId,
     },
+    /// Somebody on a node's host created a rescue link.
+    RescueOpened {
+        /// The account that the link is for.
+        account: AccountId,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -338,6 +345,7 @@ impl AuditAction {
             | Self::UserRenamed { account, .. }
             | Self::ResetOpened { account }
             | Self::ResetMailed { account }
+            | Self::RescueOpened { account }
             | Self::ChannelTakenOver { account }
             | Self::ResetRevoked { account }
             | Self::SecondFactorRemoved { account }
@@ -371,27 +379,6 @@ impl AuditAction {
             | Self::EraseWithinSet { .. } => (None, None),
         }
     }
-}
-
-/// An audit log entry.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct AuditView {
-    /// Its id, which is at least the index of its entry.
-    pub index: u64,
-    /// Its log time.
-    pub time_us: u64,
-    /// The name of the user who did it; empty if the cluster did it.
-    pub by: String,
-    /// The action.
-    pub action: AuditAction,
-    /// The affected user's name.
-    pub user: Option<String>,
-    /// The affected channel's name, without `#`.
-    pub channel: Option<String>,
-    /// The team's new name; empty if it was removed.
-    pub team_name: Option<String>,
-    /// The username of a bot's new manager.
-    pub manager: Option<String>,
 }
 
 impl State {
@@ -438,8 +425,10 @@ impl State {
 
     /// Records an action that no user caused.
     pub(crate) fn audit_system(&mut self, entry: Entry, action: AuditAction) {
-        // A person has made that change, so hourly entries must not displace it.
-        let is_routine = |it: AuditAction| !matches!(it, AuditAction::OffsiteSet { .. });
+        // A person has done these, so hourly entries must not displace them.
+        let is_routine = |it: AuditAction| {
+            !matches!(it, AuditAction::OffsiteSet { .. } | AuditAction::RescueOpened { .. })
+        };
         if is_routine(action) {
             self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| {
                 it.by == NO_ACCOUNT && is_routine(it.action)
@@ -518,69 +507,6 @@ impl State {
         }
         let full = shares.into_values().filter(|(_, count)| *count >= AUDIT_PER_MEMBER_MAX);
         full.map(|(first, _)| first).chain(oldest).max().copied().unwrap_or(0)
-    }
-
-    /// The deletion of a private channel is audited, and the channel may since have been restored.
-    fn audited_channel_name(&self, id: ConversationId) -> Option<String> {
-        let is_private =
-            self.has_conversation(id) && self.conversation_known(id).is_private_channel();
-        self.channel_name(id).filter(|_| !is_private)
-    }
-
-    /// The channels that were made private, each with the id of that record and its last public name.
-    fn last_public_names(&self) -> BTreeMap<ConversationId, (u64, Name)> {
-        let names = self.audit.iter().filter_map(|(id, audited)| {
-            let AuditAction::MadePrivate { conversation, name } = audited.action else {
-                return None;
-            };
-            Some((conversation, (*id, name)))
-        });
-        names.collect()
-    }
-
-    /// The audit log before the entry `before`, newest first.
-    ///
-    /// # Errors
-    /// [`Rejection::NotAllowed`], [`Rejection::LimitInvalid`].
-    pub fn audit_log(
-        &self,
-        reader: AccountId,
-        before: Option<u64>,
-        limit: usize,
-    ) -> Result<Vec<AuditView>, Rejection> {
-        self.check_permission(reader, Permission::ViewAuditLog)?;
-        let limit = limits::page(limit)?;
-        let before = before.unwrap_or(u64::MAX);
-        let public_names = self.last_public_names();
-        let channel_name = |id, index| match public_names.get(&id) {
-            Some((until, name)) if index <= *until => Some(name.as_str().into()),
-            Some(_) | None => self.audited_channel_name(id),
-        };
-        let older = self.audit.iter().rev().skip_while(|(index, _)| **index >= before);
-        let views = older.take(limit).map(|(&index, audited)| {
-            let (account, conversation) = audited.action.affected();
-            let manager =
-                if let AuditAction::Bot { change: BotChange::Transferred { manager }, .. } =
-                    audited.action
-                {
-                    self.name(manager)
-                } else {
-                    None
-                };
-            AuditView {
-                manager,
-                index,
-                time_us: audited.time_us,
-                by: self.name(audited.by).unwrap_or_default(),
-                action: audited.action,
-                user: account.and_then(|account| {
-                    self.name(account).or_else(|| self.user_groups.name(account))
-                }),
-                channel: conversation.and_then(|id| channel_name(id, index)),
-                team_name: self.team_names.audited.get(&index).cloned(),
-            }
-        });
-        Ok(views.collect())
     }
 }
 

@@ -1,4 +1,6 @@
 //! Password-reset links: single-use tokens with which a user sets a new password without logging in.
+//!
+//! A rescue link is one that somebody on a member's host has created. It needs no second factor, and removes that.
 
 use alloc::{string::String, vec::Vec};
 
@@ -6,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
-    audit::AuditAction,
+    audit::{AuditAction, NO_ACCOUNT},
     checkpoint::section::{Section, all, item},
     email::Purpose,
     hash::{self, Tag},
@@ -25,6 +27,8 @@ use crate::{
 pub const RESETS_MAX: usize = shrinkable(1_024);
 /// Lifetime of a password-reset link.
 pub const RESET_LIFETIME_US: u64 = DAY_US;
+/// Lifetime of a rescue link.
+pub const RESCUE_LIFETIME_US: u64 = 3_600 * SECOND_US;
 /// A used claim link is kept among the reset links for this long, for retries.
 const USED_CLAIM_KEPT_US: u64 = 600 * SECOND_US;
 
@@ -47,7 +51,7 @@ pub(crate) struct ResetLink {
     pub(crate) account: AccountId,
     pub(crate) expires_us: u64,
     pub(crate) is_used: bool,
-    /// The account that created the link; unknown below [`LEVEL_7`]. Stored in its
+    /// The account that created the link; unknown below [`LEVEL_7`], and [`NO_ACCOUNT`] for a rescue link. Stored in its
     /// own checkpoint section.
     #[serde(skip)]
     pub(crate) issuer: Option<AccountId>,
@@ -70,6 +74,40 @@ impl State {
         Ok((CommandResponse::ResetOpened { account, expires_us }, None))
     }
 
+    pub(crate) fn open_rescue(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        token: TokenHash,
+    ) -> Result<(), Rejection> {
+        if let Some(known) = self.find_link(&token) {
+            // A retry changes nothing, even after the link was used.
+            let is_retry = known.account == account && known.issuer == Some(NO_ACCOUNT);
+            return is_retry.then_some(()).ok_or(Rejection::Malformed);
+        }
+        self.is_undeleted(account).then_some(()).ok_or(Rejection::NoSuchUser)?;
+        self.check_resettable(account)?;
+        let expires_us = entry.time_us + RESCUE_LIFETIME_US;
+        let link = ResetLink { account, expires_us, is_used: false, issuer: Some(NO_ACCOUNT) };
+        self.add_reset_link(token, link, entry.time_us);
+        self.audit_system(entry, AuditAction::RescueOpened { account });
+        Ok(())
+    }
+
+    /// The expiry of a rescue link that can still be used. `now_us` is the node's clock.
+    #[must_use]
+    pub fn rescue_link_expires_us(&self, link: &TokenHash, now_us: u64) -> Option<u64> {
+        let link =
+            self.resets.get(link).filter(|it| it.issuer == Some(NO_ACCOUNT) && !it.is_used)?;
+        (now_us.max(self.time_us()) < link.expires_us).then_some(link.expires_us)
+    }
+
+    /// Whether a sign-in with this link needs no second factor.
+    #[must_use]
+    pub fn is_rescue_link(&self, link: &TokenHash, now_us: u64) -> bool {
+        self.rescue_link_expires_us(link, now_us).is_some()
+    }
+
     /// The permission that the creator of a reset link needs.
     pub(crate) fn reset_link_permission(&self) -> Permission {
         if self.has_safe_defaults() {
@@ -88,11 +126,15 @@ impl State {
         self.check_permission(by, permission)?;
         let account = self.existing_user(user)?;
         self.check_permission_on(by, permission, account)?;
+        self.check_resettable(account).map(|()| account)
+    }
+
+    fn check_resettable(&self, account: AccountId) -> Result<(), Rejection> {
         self.check_not_bot(account)?;
         if self.account_known(account).suspended {
             return Err(Rejection::AccountSuspended);
         }
-        Ok(account)
+        Ok(())
     }
 
     /// Gives the account's link with this expiry the token of a retry.
@@ -136,9 +178,9 @@ impl State {
                 {
                     return Applied::rejected(Rejection::Malformed);
                 }
-                let allowed = self
-                    .check_password_login(*account)
-                    .and_then(|()| self.check_second_factor(entry, *account, check));
+                let allowed = self.check_password_login(*account).and_then(|()| {
+                    self.check_factor_with_link(entry, *account, Some(*link), check)
+                });
                 if let Err(rejection) = allowed {
                     return Applied::rejected(rejection);
                 }
@@ -153,8 +195,15 @@ impl State {
 
     /// Uses up a link, and revokes everything that an attacker who held the account may have created to keep access.
     pub(crate) fn use_reset_link(&mut self, entry: Entry, account: AccountId, link: TokenHash) {
-        let by = self.reset_issuer(&link).filter(|_| self.has_safe_defaults()).unwrap_or(account);
-        self.record_reset(account, by, ResetKind::Password);
+        let issuer =
+            self.reset_issuer(&link).filter(|it| self.has_safe_defaults() && *it != NO_ACCOUNT);
+        let by = issuer.unwrap_or(account);
+        if self.is_rescue_link(&link, entry.time_us) {
+            self.drop_second_factor(account);
+            self.record_reset(account, NO_ACCOUNT, ResetKind::Rescue);
+        } else {
+            self.record_reset(account, by, ResetKind::Password);
+        }
         // With an address of their own, the attacker could reset the password again.
         if !self.use_mailed_link(account, &link) {
             self.drop_address(entry, account, by);
@@ -272,17 +321,22 @@ pub(crate) const RESET_ISSUERS: Section = Section {
     items: |state| all(state.resets.iter().filter_map(|(token, link)| Some((token, link.issuer?)))),
     load: |state, bytes| {
         let (token, issuer) = item::<(TokenHash, AccountId)>(bytes)?;
-        state.accounts.get(issuer)?;
+        (issuer == NO_ACCOUNT || state.accounts.get(issuer).is_some()).then_some(())?;
         state.resets.get_mut(&token)?.issuer = Some(issuer);
         Some(())
     },
     check: |state, policy| {
         for link in state.resets.values().filter(|it| !it.is_used && state.level >= LEVEL_7) {
             let may_issue = |issuer| {
-                state.is_active(issuer)
-                    && state
-                        .check_permission_on(issuer, state.reset_link_permission(), link.account)
-                        .is_ok()
+                issuer == NO_ACCOUNT
+                    || (state.is_active(issuer)
+                        && state
+                            .check_permission_on(
+                                issuer,
+                                state.reset_link_permission(),
+                                link.account,
+                            )
+                            .is_ok())
             };
             policy.require(link.account, "issuer_not_allowed", link.issuer.is_some_and(may_issue));
         }

@@ -29,6 +29,8 @@ pub enum ResetKind {
     Password,
     /// The other person removed the second factor.
     SecondFactor,
+    /// A rescue link from a node's host was used.
+    Rescue,
 }
 
 /// An account, and the log time of a reset.
@@ -45,7 +47,7 @@ pub(crate) struct ResetNotices {
 pub struct ResetNotice {
     /// The credential.
     pub kind: ResetKind,
-    /// That person's username.
+    /// That person's username; empty for a rescue.
     pub by: String,
     /// The log time.
     pub time_us: u64,
@@ -77,7 +79,7 @@ impl State {
         if !self.has_safe_defaults() || by == account {
             return;
         }
-        let ends_sessions = kind == ResetKind::Password || self.must_enroll(account);
+        let ends_sessions = kind != ResetKind::SecondFactor || self.must_enroll(account);
         let sessions = self.account_known(account).sessions.values().filter(|_| ends_sessions);
         let tokens: Vec<_> = sessions.flat_map(|it| it.tokens.iter().copied()).collect();
         let now_us = self.time_us();
@@ -95,7 +97,8 @@ impl State {
 
     fn reset_notice(&self, key: Key) -> Option<ResetNotice> {
         let &(by, kind) = self.reset_notices.notices.get(&key)?;
-        Some(ResetNotice { kind, by: self.accounts.get(by)?.name.clone(), time_us: key.1 })
+        let by = self.accounts.get(by).map(|it| it.name.clone()).unwrap_or_default();
+        Some(ResetNotice { kind, by, time_us: key.1 })
     }
 
     /// The latest resets of an account by other people, newest first.

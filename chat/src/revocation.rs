@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 
 use crate::{
     accounts::Role,
-    audit::AuditAction,
+    audit::{AuditAction, NO_ACCOUNT},
     email::Purpose,
     id::AccountId,
     limits::{LEVEL_7, LEVEL_14, LEVEL_17},
@@ -48,7 +48,9 @@ impl State {
 
     /// Revokes the unused reset links that admins have received. This runs once, when the level rises to 19.
     pub(crate) fn revoke_admins_links(&mut self) {
-        let may_receive = |it| self.check_permission(it, Permission::ReceiveResetLink).is_ok();
+        let may_receive = |it| {
+            it == NO_ACCOUNT || self.check_permission(it, Permission::ReceiveResetLink).is_ok()
+        };
         let mut resets = self.resets.clone();
         resets.retain(|link| link.is_used || link.issuer.is_some_and(may_receive));
         self.resets = resets;

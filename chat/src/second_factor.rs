@@ -54,7 +54,7 @@ pub enum Code {
     Totp(u64),
     /// The recovery code with this SHA-256.
     Recovery(TokenHash),
-    /// A code that an operator made with the seal key. It removes a factor that was set up before it was made.
+    /// A code that an operator made with the seal key, up to release 0.8.0. It removes an older factor.
     Rescue {
         /// The time when it was made.
         issued_us: u64,
@@ -129,6 +129,20 @@ impl State {
         }
         (factor.failures, factor.locked_until_us) = (0, 0);
         Ok(())
+    }
+
+    /// As [`Self::check_second_factor`], for a sign-in that may have a link.
+    pub(crate) fn check_factor_with_link(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        link: Option<TokenHash>,
+        check: Option<CodeCheck>,
+    ) -> Result<(), Rejection> {
+        if link.is_some_and(|link| self.is_rescue_link(&link, entry.time_us)) {
+            return Ok(());
+        }
+        self.check_second_factor(entry, account, check)
     }
 
     /// A retry needs no new code, so it must follow a recent sign-in that passed the current factor.

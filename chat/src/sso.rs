@@ -233,7 +233,7 @@ impl State {
         {
             return Err(Rejection::IdentityTaken);
         }
-        self.check_second_factor(entry, account, check)?;
+        self.check_factor_with_link(entry, account, login.link, check)?;
         if let Some(holder) = holder {
             self.release_identity(entry, holder, account);
         }

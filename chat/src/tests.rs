@@ -45,6 +45,7 @@ mod quotas;
 mod read_markers;
 mod replaced_texts;
 mod requests;
+mod rescue;
 mod retention;
 mod revocation;
 mod safe_defaults;

@@ -6,7 +6,7 @@ use std::{
     io::{BufRead, BufReader},
     iter,
     path::Path,
-    process::{Child, ChildStdout, Command},
+    process::{Child, ChildStdout},
 };
 
 use engine::seal::{Purpose, SEAL_KEY_FILE, SealKey};
@@ -309,20 +309,16 @@ fn require_and_remove_a_factor(world: &mut World, cli: &Profiles<'_>) {
     assert!(String::from_utf8(again.stderr).unwrap().contains("nothing to remove"));
 }
 
-/// The owner gets back in with access to a node's disk.
+/// The owner gets back in with access to a node's host.
 fn rescue_the_owner(world: &mut World, cli: &Profiles<'_>) {
-    let mut rescue = Command::new(PROGRAMS.node);
-    rescue.args(["second-factor", "rescue", "owner", "--config"]);
-    let output = rescue.arg(cli.cluster.node_dir(1).join("node.toml")).output().unwrap();
-    let printed = String::from_utf8(output.stdout).unwrap();
-    let code = printed.lines().find_map(|line| line.strip_prefix("  ")).unwrap();
-    world.add_code("the rescue code", code);
-    world.sign_in(cli, "owner", &["login", "owner", "--code", code]);
+    let link = crate::rescue::rescue(cli.cluster, 2, &["owner"]).unwrap();
+    world.secrets.add("the rescue link", link.rsplit('=').next().unwrap());
+    world.sign_in(cli, "owner", &["reset-password", &link]);
     assert_eq!(cli.json("owner", &["account", "2fa", "status"])[0]["must_enroll"], true);
     world.enroll(cli, "owner", &[]);
     let audit = cli.stdout("owner", &["admin", "audit"]);
     for entry in [
-        "(rescue-code) remove_second_factor user=owner",
+        "(host) rescue user=owner",
         "owner remove_second_factor user=bob",
         "owner require_second_factor enabled=true",
         "owner push_text enabled=true",

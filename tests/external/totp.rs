@@ -257,26 +257,24 @@ impl Team {
 
     /// Returns the owner's new factor.
     async fn an_operator_rescues_the_owner(&mut self, mut lost: Factor) -> Factor {
-        let config = self.cluster.node_dir(self.leader % 3 + 1).join("node.toml");
-        let arguments = ["second-factor", "rescue", "@Owner", "--config"];
-        let printed = stdout_of(Command::new(PROGRAMS.node).args(arguments).arg(config));
-        let code = printed.lines().find_map(|line| line.strip_prefix("  ")).unwrap();
-        self.add_secret(code);
+        let dir = self.cluster.node_dir(self.leader % 3 + 1);
+        let link =
+            stdout_of(Command::new(PROGRAMS.node).args(["rescue", "@Owner", "--dir"]).arg(dir));
+        self.add_secret(link.trim_end().rsplit('=').next().unwrap());
         let node = self.nodes[1].clone();
-        assert_eq!(outcome(&log_in(&node, "ann", Some(code)).await), "second_factor_invalid");
         for _ in 0..5 {
             log_in(&node, "owner", Some(&lost.stale_code())).await;
         }
         let locked = log_in(&node, "owner", Some(&lost.next_code())).await;
         assert_eq!(outcome(&locked), "second_factor_locked");
 
-        let owner = self.owner.with_session(&log_in(&node, "owner", Some(code)).await);
+        let reset = json!({"token": link, "new_password": PASSWORD});
+        let owner = self.owner.with_session(&node.ok("POST /v1/reset", reset.clone()).await);
         self.owner.fails("GET /v1/me", Value::Null, "session_ended").await;
         assert_eq!(owner.get("/v1/me/security").await["must_enroll"], true);
         let factor = self.enroll(&owner, None).await;
         self.owner = owner;
-        assert_eq!(self.audited_removal("owner").await["by"], "");
-        assert_eq!(outcome(&log_in(&node, "owner", Some(code)).await), "second_factor_invalid");
+        assert_eq!(outcome(&node.call("POST /v1/reset", reset).await), "second_factor_required");
         factor
     }
 

@@ -13,7 +13,7 @@ const SETUP_RETRY_MS = 3_000;
 
 /** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, ldap?: {label: string}, email?: boolean, invitation?: {team: string | null, inviter: string, guest?: boolean, until?: string}}} Setup */
 
-/** A reset by another person. @typedef {{kind: string, by: string, time: string}} Reset */
+/** A reset by another person. @typedef {{kind: string, by?: string, time: string}} Reset */
 
 /**
  * The response of `GET /v1/me/security`.
@@ -21,6 +21,7 @@ const SETUP_RETRY_MS = 3_000;
  * @property {boolean} has_password
  * @property {boolean} password_login
  * @property {boolean} sso_linked
+ * @property {boolean} [must_stay_linked]
  * @property {boolean} confirmed
  * @property {boolean} totp
  * @property {number} recovery_codes_left

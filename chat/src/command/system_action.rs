@@ -86,6 +86,8 @@ pub enum SystemAction {
     DirectoryEntry(Box<DirectoryEntry>),
     /// Record the hash of the issuer of the refresh tokens that name none. Only the first one counts.
     BindOldTokens(TokenHash),
+    /// Create a rescue link for this account, with this hash of its token. Only a request from a member's host does that.
+    Rescue(AccountId, TokenHash),
 }
 
 impl SystemAction {
@@ -116,6 +118,7 @@ impl SystemAction {
             Self::Offsite(_) => Class(LEVEL_18, RESERVE),
             Self::DirectoryEntry(_) => Class(LEVEL_18, RESERVE | ERASES),
             Self::BindOldTokens(_) => Class(LEVEL_19, RESERVE),
+            Self::Rescue(..) => Class(LEVEL_19, RESERVE),
         }
     }
 }
@@ -171,6 +174,7 @@ impl State {
             }
             SystemAction::Alert(time) => self.set_alert_time(*time),
             SystemAction::BindOldTokens(issuer) => self.bind_old_tokens(*issuer),
+            SystemAction::Rescue(account, token) => self.open_rescue(entry, *account, *token),
             SystemAction::NodeId(id) => self.record_node_id(*id),
             SystemAction::Offsite(step) => self.apply_offsite_step(entry, step),
             SystemAction::PushKey(key) => self.offer_push_key(key),

@@ -303,6 +303,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(acts_of_level_18())
         .chain([("directory_entry", directory_entry())])
         .chain(super::account_takeover::samples())
+        .chain(super::rescue::samples())
 }
 
 fn directory_entry() -> Body {

@@ -8,9 +8,7 @@ pub(super) const TARGET: Target = Target {
     name: "one_time_code",
     run,
     seeds: || {
-        ["287 082", "abcd-EFGH-2345-wxyz", "AGRR-QXCQ-AB2L-7MNO\u{a0}PQRS-TUVW-XYZ2-3456\n"]
-            .map(Vec::from)
-            .into()
+        ["287 082", "abcd-EFGH-2345-wxyz", "AGRR-QXCQ\u{a0}AB2L-7MNO\n"].map(Vec::from).into()
     },
     // Invalid bytes triple in size, and the dashes are added to that.
     allocation_max: |len| 16 * len + 1_024,
@@ -26,7 +24,6 @@ fn run(bytes: &[u8]) -> bool {
         None => return false,
         Some(EnteredCode::Totp(code)) => (code, 6),
         Some(EnteredCode::Recovery(code)) => (code, 16),
-        Some(EnteredCode::Rescue(code)) => (code, 32),
     };
     assert_eq!(code.len(), length);
     assert!(code.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase()));

@@ -81,7 +81,7 @@ impl Client {
         Ok(login)
     }
 
-    /// Completes a login at the directory with a TOTP, recovery or rescue code.
+    /// Completes a login at the directory with a TOTP or recovery code.
     pub async fn verify_second_factor(
         &self,
         ticket: &str,

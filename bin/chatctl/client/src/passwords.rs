@@ -23,9 +23,11 @@ pub struct ResetLink {
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ResetNotice {
-    /// `password` if that person's reset link was used, or `second_factor` if they removed it.
+    /// `password` if that person's reset link was used, `second_factor` if they removed it, or `rescue` if a link from a
+    /// node's host has reset both.
     pub kind: String,
-    /// That person's username.
+    /// That person's username; empty for `rescue`.
+    #[serde(default)]
     pub by: String,
     /// The time of the reset.
     pub time: String,

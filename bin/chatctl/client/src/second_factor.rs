@@ -68,7 +68,7 @@ impl Client {
         self.get(vec!["me", "security"], Vec::new()).await
     }
 
-    /// Like [`login`](Self::login), with a TOTP, recovery or rescue code. Use it after `second_factor_required`.
+    /// Like [`login`](Self::login), with a TOTP or recovery code. Use it after `second_factor_required`.
     pub async fn login_with_code(
         &self,
         name: &str,
@@ -78,7 +78,7 @@ impl Client {
         self.authenticate("login", json!({"name": name, "password": password, "code": code})).await
     }
 
-    /// Like [`reset_password`](Self::reset_password), with a TOTP, recovery or rescue code.
+    /// Like [`reset_password`](Self::reset_password), with a TOTP or recovery code.
     pub async fn reset_password_with_code(
         &self,
         link: &str,

@@ -169,10 +169,10 @@ pub(super) async fn finish_login(
 
 fn reset_text(app: &App, ResetNotice { kind, by, time, .. }: &ResetNotice) -> String {
     let (by, time) = (visible_line(by), app.output.time(time));
-    if kind == "second_factor" {
-        format!("{time}: @{by} removed your second factor")
-    } else {
-        format!("{time}: your password was reset with a link from @{by}")
+    match kind.as_str() {
+        "second_factor" => format!("{time}: @{by} removed your second factor"),
+        "rescue" => format!("{time}: your account was rescued with a link from a server"),
+        _ => format!("{time}: your password was reset with a link from @{by}"),
     }
 }
 

@@ -17,7 +17,7 @@ const SEEN = 'holdfast-reset-seen';
 
 /** @param {HTMLElement} list @param {Reset[]} resets */
 export function showResets(list, resets) {
-  const text = (/** @type {Reset} */ reset) => t(reset.kind === 'password' ? 'reset.password' : 'reset.second_factor', { name: reset.by, time: time(reset.time) });
+  const text = (/** @type {Reset} */ reset) => t(`reset.${reset.kind}`, { name: reset.by ?? '', time: time(reset.time) });
   reconcile(list, resets, (reset) => reset.time, () => h('p'), (line, reset) => say(line, text(reset)));
 }
 

@@ -69,7 +69,7 @@ export class AuditLog {
     if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);
     if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
-    if (item.act === 'remove_second_factor' && !item.by) return t('audit.rescue', values);
+    if (item.act === 'remove_second_factor' && !item.by) return t('audit.rescue_code', values);
     if (item.act === 'usergroup' && !item.user) return t('audit.former_usergroup', values);
     if (item.act === 'exported' && item.private) return t('audit.exported_private', values);
     if (item.retention_policy === 'default') return t('audit.channel_retention_default', values);

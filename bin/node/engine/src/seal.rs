@@ -179,11 +179,6 @@ impl SealKey {
         secret.map(|secret| secret.to_vec()).or(Err(SealError::NotAuthentic))
     }
 
-    /// Derives the key that authenticates rescue codes for second factors.
-    pub(crate) fn rescue_key(&self) -> hmac::Key {
-        self.hmac_key(b"holdfast rescue code")
-    }
-
     /// Derives the key that hashes e-mail addresses and authenticates unsubscribe links.
     pub(crate) fn email_key(&self) -> hmac::Key {
         self.hmac_key(b"holdfast email")

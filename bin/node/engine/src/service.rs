@@ -72,7 +72,7 @@ pub use self::{
         scheduled,
         search::{Search, SearchHit},
         second_factor,
-        session::Caller,
+        session::{Caller, generate_token},
         settings::{Policies, Settings},
         slack, slash_commands, sso, subscription,
         subscription::{ClientEvent, Delivery, Subscription},

@@ -55,7 +55,10 @@ mod tests;
 use std::{convert::Infallible, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
 use address_limit::{AddressLimit, AddressPermit};
-pub use api::offsite::{OffsiteRecord, OffsiteSetting, SetOffsite};
+pub use api::{
+    offsite::{OffsiteRecord, OffsiteSetting, SetOffsite},
+    password_resets::{NewRescueLink, RescueLink},
+};
 use axum::{
     Extension, Router,
     body::HttpBody as _,

@@ -1,6 +1,6 @@
 //! No sequence of commands by admins and members lets one of them read a private conversation, unless a member of it
 //! has let them in since they were last removed. An unsuspension or an undo may restore a membership, and a bot's
-//! direct conversations pass to its next manager.
+//! direct conversations pass to its next manager. Owners, and whoever has a member's host, are trusted.
 //!
 //! The log does not say who is behind a secret, so the model assumes the worst:
 //! - A person who is removed or suspended holds every invite link that exists then, and uses it with any account.
@@ -161,6 +161,10 @@ impl Privacy {
             }
             Body::System(SystemAction::Mail(MailStep::AddToken(mail, token))) => {
                 self.mail_token(state, *mail, *token);
+                None
+            }
+            Body::System(SystemAction::Rescue(_, token)) => {
+                self.reset_links.remove(token);
                 None
             }
             Body::Register(new)

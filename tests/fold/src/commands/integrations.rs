@@ -107,6 +107,7 @@ recipes!(SYSTEM: SystemAction, |d|
     1 => Alert(AlertTime { from_us: d.about(d.state.alerted_us()), to_us: d.one_of([0, d.now_us]) }),
     1 => NodeId(d.one_of([0, 1, 5, 7, u64::MAX])),
     1 => BindOldTokens([d.one_of([0, 1]); 32]),
+    2 => Rescue(d.focus.other, d.link()),
     4 => Offsite(Box::new(d.variant(OFFSITE))),
     10 => Mail(d.variant(super::email::STEPS)),
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),

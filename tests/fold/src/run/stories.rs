@@ -54,6 +54,7 @@ pub(super) const ALL: &[Story] = &[
     CONVERSION,
     RESET,
     MAILED_INVITE,
+    &["SystemAction::Rescue", "Body::Reset"],
     &["Action::Leave", "BotAction::Transfer", "Action::DeleteAccount", "TeamAction::Undo"],
     &["TeamAction::Set", "TeamAction::SetChannel", "TeamAction::DeleteChannel", "TeamAction::Undo"],
     &["EmailAction::Invite", "TeamAction::RemoveMember", "Body::Register"],

@@ -35,7 +35,7 @@ fn line(app: &App, entry: &Audited) -> String {
     let by = match entry.by.as_str() {
         "" if entry.act.contains("backup") => "(scheduled)",
         "" if entry.act == "remove_second_factor" => "(rescue-code)",
-        "" if entry.act.starts_with("offsite_") => "(host)",
+        "" if entry.act.starts_with("offsite_") || entry.act == "rescue" => "(host)",
         "" if entry.act == "sso_refused" => "(provider)",
         "" => "(automatic)",
         name => name,

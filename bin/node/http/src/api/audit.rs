@@ -73,7 +73,7 @@ pub(crate) struct AuditEntry {
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
     /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url`, `make_private`,
-    /// `device_snapshots`, `rename_user`, `mail_reset`, `take_over_channel` (with the deleted account in `user`) or
+    /// `device_snapshots`, `rename_user`, `mail_reset`, `rescue`, `take_over_channel` (with the deleted account in `user`) or
     /// `move_identity` (with the suspended account in `user`).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -188,6 +188,7 @@ impl AuditEntry {
             }
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetMailed { .. } => Self { act: "mail_reset", ..self },
+            AuditAction::RescueOpened { .. } => Self { act: "rescue", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
             AuditAction::CallUrlSet => Self { act: "call_url", ..self },

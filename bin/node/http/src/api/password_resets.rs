@@ -1,15 +1,18 @@
-//! Password-reset links.
+//! Password-reset links and rescue links.
 
 use axum::{Json, http::StatusCode};
-use chat::reset_notices::{self, ResetKind};
+use chat::{
+    TokenHash,
+    reset_notices::{self, ResetKind},
+};
 use engine::{
     clock::utc::rfc3339,
     service,
-    service::{Caller, RequestContext},
+    service::{Caller, Operator, RequestContext},
 };
 use serde::{Deserialize, Serialize};
 
-use super::sessions::LoginResponse;
+use super::{sessions::LoginResponse, sso::parse_hash};
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -40,8 +43,17 @@ super::table! {
         responses((status = 204, description = "The link was revoked")),
     }
 
-    /// Set a new password with a password-reset link or a claim link, and log in. All other sessions of the account
-    /// end.
+    /// Create a rescue link: a password-reset link that needs no second factor, removes it, and expires after an hour.
+    ///
+    /// This needs the signature of the node's own key, and feature level 19. Even an owner is refused, with `host_only`.
+    post "/v1/admin/users/{name}/rescue" => rescue {
+        tag = "admin", request_body = NewRescueLink,
+        params(("name" = schema::Name, Path)),
+        responses((status = 201, description = "The link without its token", body = RescueLink)),
+    }
+
+    /// Set a new password with a password-reset link, a rescue link or a claim link, and log in. All other sessions of
+    /// the account end.
     post "/v1/reset" => reset {
         tag = "account", security(()), request_body = Reset,
         responses((status = 200, description = "The account and its session token", body = LoginResponse)),
@@ -77,6 +89,19 @@ async fn revoke_reset(
     Ok(StatusCode::NO_CONTENT)
 }
 
+async fn rescue(
+    call: RequestContext,
+    operator: Operator,
+    _: Key,
+    Segment(name): Segment,
+    Body(params): Body<NewRescueLink>,
+) -> Result<(StatusCode, Json<RescueLink>), ApiError> {
+    let (user, link) =
+        call.create_rescue_link(operator, &name, parse_hash(&params.token_hash)?).await?;
+    let link = RescueLink { user, link_prefix: link.url, expires: rfc3339(link.expires_us) };
+    Ok((StatusCode::CREATED, Json(link)))
+}
+
 async fn reset(
     SignInContext(call): SignInContext,
     key: Key,
@@ -102,14 +127,47 @@ pub(crate) struct Link {
     expires: String,
 }
 
+/// The request body of `POST /v1/admin/users/{name}/rescue`.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct NewRescueLink {
+    /// The SHA-256 of a random token that the caller has drawn.
+    #[cfg_attr(test, schema(pattern = "^[0-9a-fA-F]{64}$"))]
+    token_hash: String,
+}
+
+impl From<TokenHash> for NewRescueLink {
+    fn from(token_hash: TokenHash) -> Self {
+        Self { token_hash: hex::encode(token_hash) }
+    }
+}
+
+/// A rescue link without its token.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct RescueLink {
+    /// The account's current username.
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    pub user: String,
+    /// The link is this URL, followed by the token.
+    pub link_prefix: String,
+    /// The time at which it expires.
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    pub expires: String,
+}
+
 /// A reset of one of your credentials by another person.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ResetNotice {
-    /// `password` if that person's password-reset link was used, or `second_factor` if they removed yours.
+    /// `password` if that person's password-reset link was used, `second_factor` if they removed yours, or `rescue` if
+    /// a link from a node's host has reset both.
     kind: &'static str,
-    #[cfg_attr(test, schema(value_type = schema::Name))]
-    by: String,
+    /// Absent for `rescue`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    by: Option<String>,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     time: String,
 }
@@ -124,7 +182,7 @@ pub(crate) struct Reset {
     pub(crate) token: String,
     #[cfg_attr(test, schema(value_type = schema::Password))]
     pub(crate) new_password: String,
-    /// Required if the account has a second factor.
+    /// Required if the account has a second factor, except with a rescue link.
     #[cfg_attr(test, schema(value_type = Option<schema::OneTimeCode>))]
     pub(crate) code: Option<String>,
 }
@@ -140,7 +198,12 @@ impl From<reset_notices::ResetNotice> for ResetNotice {
         let kind = match notice.kind {
             ResetKind::Password => "password",
             ResetKind::SecondFactor => "second_factor",
+            ResetKind::Rescue => "rescue",
         };
-        Self { kind, by: notice.by, time: rfc3339(notice.time_us) }
+        Self {
+            kind,
+            by: Some(notice.by).filter(|by| !by.is_empty()),
+            time: rfc3339(notice.time_us),
+        }
     }
 }

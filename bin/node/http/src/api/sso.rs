@@ -59,7 +59,8 @@ super::table! {
         responses((status = 200, description = "The account and its session token", body = LoginResponse)),
     }
 
-    /// Unlink your identity at the single sign-on provider. You must be able to log in with a password.
+    /// Unlink your identity at the single sign-on provider. You must be able to log in with a password. While the
+    /// provider rechecks accounts, only owners may.
     delete "/v1/me/identity" => unlink [guest] {
         tag = "account", operation_id = "unlink_identity",
         request_body = UnlinkIdentity,
@@ -286,7 +287,7 @@ pub(super) struct NoSession {
 pub(crate) struct VerifySso {
     /// The `second_factor_ticket` from `POST /v1/sso/finish`.
     ticket: String,
-    /// A TOTP, recovery or rescue code.
+    /// A TOTP or recovery code.
     code: String,
 }
 

@@ -8,7 +8,10 @@ use std::{
 use chat::email::{Address, EmailAction};
 use engine::{
     seal::{Purpose, SealKey},
-    service::email::{Failure, Fault, Mail, RECIPIENTS_MAX, Transport},
+    service::{
+        Operator,
+        email::{Failure, Fault, Mail, RECIPIENTS_MAX, Transport},
+    },
 };
 use futures_util::{FutureExt, future::BoxFuture};
 use reqwest::Method;
@@ -120,6 +123,21 @@ impl Team {
             .await;
         bob.json["token"].as_str().unwrap().to_owned()
     }
+}
+
+#[tokio::test]
+async fn the_owners_are_told_of_a_rescue() {
+    let team = Team::start().await;
+    let bob = team.bob().await;
+    team.node.write(&team.ann, "PATCH /v1/admin/users/bob", json!({"role": "owner"})).await;
+    let request = json!({"token_hash": "01".repeat(32)});
+    let refused = team.node.post("/v1/admin/users/ann/rescue", &bob, request).await;
+    assert_eq!(refused.code(), "host_only");
+
+    let call =
+        team.node.service.request_context(tokio::time::Instant::now() + Duration::from_secs(30));
+    call.create_rescue_link(Operator::Host, "ann", [1; 32]).await.unwrap();
+    team.mail("bob@example.org", "a rescue link for the account @ann").await;
 }
 
 #[tokio::test]

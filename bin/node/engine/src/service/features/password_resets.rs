@@ -1,9 +1,10 @@
-//! Password-reset links.
+//! Password-reset links, and the rescue links of `holdfast rescue`.
 
 use std::net::IpAddr;
 
 use chat::{
-    Action, CommandResponse, FirstFactor, Rejection, RequestId, SignIn, TeamAction,
+    Action, Body, Command, CommandResponse, FirstFactor, Rejection, RequestId, SignIn,
+    SystemAction, TeamAction, TokenHash,
     email::EmailAction,
     limits::SECOND_US,
     reset_notices::{ResetKind, ResetNotice},
@@ -13,7 +14,11 @@ use super::{link::extract_token, password, session::generate_token, users::looku
 use crate::{
     clock::utc::date_and_time,
     genesis::token_hash,
-    service::{Caller, Link, NewSession, RequestContext, ServiceError, context::unexpected_result},
+    program_name::PROGRAM,
+    service::{
+        Caller, Kind, Link, NewSession, Operator, RequestContext, ServiceError,
+        context::unexpected_result,
+    },
 };
 
 /// The error for a session that another person's reset has ended. The web client reads the name from the message.
@@ -23,6 +28,7 @@ pub(super) fn ended_by(ResetNotice { kind, by, time_us }: &ResetNotice) -> Servi
     let cause = match kind {
         ResetKind::Password => format!("your password was reset with a link from @{by}"),
         ResetKind::SecondFactor => format!("your second factor was removed by @{by}"),
+        ResetKind::Rescue => "your account was rescued with a link from a server".to_owned(),
     };
     ServiceError {
         message: format!("your session has ended, because {cause} at {time} UTC on {date}"),
@@ -59,6 +65,43 @@ impl RequestContext {
         self.read_untracked(|state| state.reset_link(&token_hash, 0))
             .ok_or(Rejection::NoSuchReset)?;
         Ok(self.service.link("reset", token, expires_us))
+    }
+
+    /// Creates a rescue link whose token has this hash, and tells the owners. Returns the account's username, and the
+    /// link without its token. Only the caller knows that, so a replayed request reveals nothing.
+    ///
+    /// # Errors
+    /// The caller is an account, or the user does not exist, is suspended or is a bot.
+    pub async fn create_rescue_link(
+        &self,
+        operator: Operator,
+        name: &str,
+        token_hash: TokenHash,
+    ) -> Result<(String, Link), ServiceError> {
+        if let Operator::Account(caller) = operator {
+            self.require_role(caller, chat::Role::Owner).await?;
+            let hint = format!("run `{PROGRAM} rescue` on a node's host");
+            return Err(ServiceError::new(
+                Kind::Forbidden,
+                "host_only",
+                "no account can create a rescue link",
+                hint,
+            ));
+        }
+        self.barrier().await?;
+        let name = lookup_username(name)?;
+        let account = self
+            .read_untracked(|state| state.undeleted_account(&name))
+            .ok_or(Rejection::NoSuchUser)?;
+        let body = Body::System(SystemAction::Rescue(account, token_hash));
+        self.submit(&Command::new(self.service.request_id()?, body)).await?;
+        let expires_us = self
+            .read_untracked(|state| state.rescue_link_expires_us(&token_hash, 0))
+            .ok_or(Rejection::NoSuchReset)?;
+        let user = self.account(account)?.name;
+        tracing::warn!(account = account.0, "a rescue link was created on this host");
+        tokio::spawn(self.service.clone().mail_rescue(user.clone()));
+        Ok((user, self.service.link("reset", String::new(), expires_us)))
     }
 
     /// Mails a password-reset link to an account's confirmed address.
@@ -128,7 +171,8 @@ impl RequestContext {
             return Err(Rejection::ResetUnknown.into());
         };
         self.read_untracked(|state| state.check_password_login(account))?;
-        let check = self.check_request_code(account, request, code)?;
+        let is_rescue = self.read_untracked(|state| state.is_rescue_link(&link, now_us));
+        let check = if is_rescue { None } else { self.check_request_code(account, request, code)? };
         let password_hash = shared.passwords.hash(password, request.salt(), Some(phc)).await?;
         let (token, token_hash) = generate_token()?;
         let reset = chat::Reset { account, link, password_hash, token_hash };

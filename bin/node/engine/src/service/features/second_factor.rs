@@ -13,10 +13,7 @@ use chat::{
     second_factor::{Code, CodeCheck, SecondFactor},
 };
 
-pub use self::{
-    code::{EnteredCode, RESCUE_LIFETIME_US, rescue_code},
-    provisioning::Provisioning,
-};
+pub use self::{code::EnteredCode, provisioning::Provisioning};
 use super::{session::random, users::lookup_username};
 use crate::{
     genesis::token_hash,
@@ -36,6 +33,8 @@ pub struct Security {
     pub password_login: bool,
     /// Whether it is linked to the single sign-on provider.
     pub sso_linked: bool,
+    /// Whether it cannot be unlinked, because the provider rechecks it.
+    pub must_stay_linked: bool,
     /// Whether the session may omit the password now.
     pub confirmed: bool,
     /// Whether the account has a second factor.
@@ -65,13 +64,14 @@ impl RequestContext {
     /// The caller is an API token.
     pub fn security(&self, caller: Caller) -> Result<Security, ServiceError> {
         caller.require_session()?;
-        let (account, now_us) = (caller.account, self.service.inner.clock.estimate_us());
+        let (account, now_us) = (caller.account, self.service.inner.clock.cluster_time_us());
         Ok(self.read_state(|state| {
             let factor = state.second_factor(account);
             Security {
                 has_password: state.has_password(account),
                 password_login: state.can_log_in_with_password(account),
                 sso_linked: state.has_identity(account),
+                must_stay_linked: self.must_stay_linked(state, account),
                 confirmed: state.is_confirmed(account, caller.session, now_us),
                 totp: factor.is_some(),
                 recovery_codes_left: factor.map_or(0, |factor| factor.recovery_codes.len()),
@@ -208,11 +208,8 @@ impl RequestContext {
         let Some(factor) = self.second_factor(account) else { return Ok(None) };
         let code = code.filter(|code| !code.is_empty()).ok_or(Rejection::SecondFactorRequired)?;
         let check = self.compare(account, &factor.seed, code)?;
-        let bypasses_lockout = match check.code {
-            Code::Recovery(hash) => factor.recovery_codes.contains(&hash),
-            Code::Rescue { issued_us } => issued_us > factor.enrolled_us,
-            Code::Wrong | Code::Totp(_) => false,
-        };
+        let bypasses_lockout =
+            matches!(check.code, Code::Recovery(hash) if factor.recovery_codes.contains(&hash));
         // The fold would refuse too. Not proposing keeps a flood of guesses out of the log.
         if check.now_us < factor.locked_until_us && !bypasses_lockout {
             return Err(self.with_lockout_time(account, Rejection::SecondFactorLocked.into()));
@@ -244,7 +241,7 @@ impl RequestContext {
             return error;
         }
         let until_us = self.second_factor(account).map_or(0, |factor| factor.locked_until_us);
-        let left_us = until_us.saturating_sub(self.service.inner.clock.estimate_us());
+        let left_us = until_us.saturating_sub(self.service.inner.clock.cluster_time_us());
         let wait = match left_us.div_ceil(60 * SECOND_US) {
             0 | 1 => "try again in 1 minute".to_owned(),
             minutes => format!("try again in {minutes} minutes"),
@@ -262,29 +259,17 @@ impl RequestContext {
         seed: &Sealed,
         input: &str,
     ) -> Result<CodeCheck, ServiceError> {
-        let now_us = self.service.inner.clock.estimate_us();
+        let clock = &self.service.inner.clock;
         let code = match EnteredCode::parse(input) {
             None => Code::Wrong,
             Some(EnteredCode::Totp(digits)) => {
                 let seed = self.service.unseal(Purpose::TotpSeed(account), seed)?;
-                code::check_totp(&seed, &digits, now_us)
+                code::check_totp(&seed, &digits, clock.estimate_us())
             }
             Some(EnteredCode::Recovery(code)) => Code::Recovery(token_hash(&code)),
-            Some(EnteredCode::Rescue(code)) => {
-                // The operator may know the person by a former name.
-                let names: Vec<_> = self.read_untracked(|state| {
-                    state
-                        .former_names(account)
-                        .map(str::to_owned)
-                        .chain(state.name(account))
-                        .collect()
-                });
-                let key = self.service.sealing_key()?;
-                let mut checks = names.iter().map(|it| code::check_rescue(&key, it, &code, now_us));
-                checks.find(|it| *it != Code::Wrong).unwrap_or(Code::Wrong)
-            }
         };
-        Ok(CodeCheck { seed: seed.nonce, now_us, code })
+        // The estimate may be far ahead, and a lockout would then last until that time.
+        Ok(CodeCheck { seed: seed.nonce, now_us: clock.cluster_time_us(), code })
     }
 
     /// Returns the generation of the verified password, and the comparison of the code.

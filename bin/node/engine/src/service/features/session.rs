@@ -228,7 +228,10 @@ pub(crate) fn random<const N: usize>() -> Result<[u8; N], ServiceError> {
 }
 
 /// Generates a token and its hash. Only the hash may enter the log.
-pub(crate) fn generate_token() -> Result<(String, TokenHash), ServiceError> {
+///
+/// # Errors
+/// The system's random number generator fails.
+pub fn generate_token() -> Result<(String, TokenHash), ServiceError> {
     let token = URL_SAFE_NO_PAD.encode(random::<TOKEN_BYTES>()?);
     let hash = token_hash(&token);
     Ok((token, hash))

@@ -1,10 +1,9 @@
 //! Holds and releases the feature level.
 
-use chat::Role;
 use replicated_log::ErrorKind;
 use tokio::time::Instant;
 
-use crate::service::{Caller, Kind, RequestContext, Service, ServiceError};
+use crate::service::{Kind, Operator, RequestContext, Service, ServiceError};
 
 impl Service {
     /// Describes the hold and its release, if the level is held. Clients recognize the first words, and stop retrying.
@@ -23,14 +22,10 @@ impl RequestContext {
     /// Holds or releases the feature level, and waits until the reachable nodes have stored that.
     ///
     /// # Errors
-    /// The caller is not an owner or admin, there is no quorum, or a node cannot store it.
-    pub async fn hold_level(&self, caller: Caller, is_held: bool) -> Result<(), ServiceError> {
-        self.require_role(caller, Role::Admin).await?;
-        tracing::info!(
-            account = caller.account.0,
-            held = is_held,
-            "a change of the level's hold was requested"
-        );
+    /// The caller is an account other than an owner or admin, there is no quorum, or a node cannot store it.
+    pub async fn hold_level(&self, operator: Operator, is_held: bool) -> Result<(), ServiceError> {
+        let account = self.require_admin_or_host(operator).await?;
+        tracing::info!(account, held = is_held, "a change of the level's hold was requested");
         self.service.inner.log.hold_level(is_held, self.deadline - Instant::now()).await.map_err(
             |error| {
                 if error.kind() != ErrorKind::Timeout {

@@ -1,4 +1,4 @@
-//! Mails to the owners: the serious findings for the [`Alerter`], and changes of off-site backups.
+//! Mails to the owners: the serious findings for the [`Alerter`], changes of off-site backups, and rescues.
 
 use chat::{AccountId, email::Delivery};
 use machine::duties::{
@@ -32,9 +32,19 @@ impl Sender for Alerter {
 impl Service {
     /// Tells the owners that off-site backups now go to this URL, or nowhere.
     pub(crate) async fn mail_offsite_change(self, place: Option<String>) {
+        self.notify_owners("offsite", |owner| self.writer(owner).offsite_change(place.as_deref()))
+            .await;
+    }
+
+    /// Tells the owners that a rescue link was created for this user.
+    pub(crate) async fn mail_rescue(self, user: String) {
+        self.notify_owners("rescue", |owner| self.writer(owner).rescue(&user, self.inner.me.0))
+            .await;
+    }
+
+    async fn notify_owners(&self, kind: &str, text: impl Fn(AccountId) -> Text) {
         if self.mailer().is_ok() && !self.inner.fold.state().settings().email_paused {
-            let text = |owner| self.writer(owner).offsite_change(place.as_deref());
-            self.mail_owners("offsite", self.clock_us(), text).await;
+            self.mail_owners(kind, self.clock_us(), text).await;
         }
     }
 

@@ -293,6 +293,30 @@ impl Writer {
         Text { subject, body: format!("{lead}\n\n{end}\n{address}/help/operations/offsite\n") }
     }
 
+    /// The notice to an owner that a rescue link was created on this node's host.
+    pub(crate) fn rescue(&self, user: &str, node: u64) -> Text {
+        let Self { team, address, .. } = self;
+        let (subject, body) = self.choose(
+            (
+                format!("[{team}] A rescue link was created for @{user}"),
+                format!(
+                    "Somebody on the server of node {node} has created a rescue link for the account @{user} at {team}. It \
+                     sets a new password and removes two-factor authentication.\n\n\
+                     If you did not expect this, check that server."
+                ),
+            ),
+            (
+                format!("[{team}] Für @{user} wurde ein Notfall-Link erstellt"),
+                format!(
+                    "Jemand hat auf dem Server von Knoten {node} einen Notfall-Link für das Konto @{user} bei {team} \
+                     erstellt. Er setzt ein neues Passwort und entfernt die Zwei-Faktor-Authentifizierung.\n\n\
+                     Wenn du damit nicht gerechnet hast, prüfe diesen Server."
+                ),
+            ),
+        );
+        Text { subject, body: format!("{body}\n{address}/help/admin/sign-in#rescuing-an-owner\n") }
+    }
+
     /// A notification of `missed`, and of further conversations if `count` is greater.
     pub(crate) fn notification(&self, missed: &[Missed], count: usize, unsubscribe: &Link) -> Text {
         let team = &self.team;

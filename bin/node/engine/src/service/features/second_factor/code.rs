@@ -1,6 +1,6 @@
-//! The three kinds of code that a user can enter: their syntax, creation and comparison.
+//! The two kinds of code that a user can enter: their syntax, creation and comparison.
 //!
-//! Their lengths differ, so one input field takes them all.
+//! Their lengths differ, so one input field takes both.
 
 use chat::{
     RequestId, SessionId, TokenHash,
@@ -10,20 +10,11 @@ use chat::{
 use ring::hmac;
 use totp_rs::{Builder, Secret};
 
-use crate::{genesis::token_hash, seal::SealKey};
-
-/// Lifetime of a rescue code.
-pub const RESCUE_LIFETIME_US: u64 = 900 * SECOND_US;
-/// The clock of the host that made a rescue code may be this far ahead of the cluster's.
-const RESCUE_CLOCK_SKEW_US: u64 = 30 * SECOND_US;
+use crate::genesis::token_hash;
 
 const TOTP_DIGITS: usize = 6;
 const RECOVERY_BYTES: usize = 10;
 const RECOVERY_CHARS: usize = RECOVERY_BYTES * 8 / 5;
-/// A rescue code is the time of its creation in milliseconds, followed by a truncated HMAC.
-const RESCUE_TIME_BYTES: usize = 6;
-const RESCUE_TAG_BYTES: usize = 14;
-const RESCUE_CHARS: usize = (RESCUE_TIME_BYTES + RESCUE_TAG_BYTES) * 8 / 5;
 /// Characters between two dashes.
 const GROUP_CHARS: usize = 4;
 
@@ -35,8 +26,6 @@ pub enum EnteredCode {
     Totp(String),
     /// A recovery code: 16 characters of base32.
     Recovery(String),
-    /// An operator's rescue code: 32 characters of base32.
-    Rescue(String),
 }
 
 impl EnteredCode {
@@ -45,12 +34,11 @@ impl EnteredCode {
     pub fn parse(input: &str) -> Option<Self> {
         let characters = input.chars().filter(|c| !c.is_whitespace() && *c != '-');
         let code: String =
-            characters.take(RESCUE_CHARS + 1).map(|c| c.to_ascii_uppercase()).collect();
+            characters.take(RECOVERY_CHARS + 1).map(|c| c.to_ascii_uppercase()).collect();
         let is_base32 = code.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'2'..=b'7'));
         match code.len() {
             TOTP_DIGITS if code.bytes().all(|byte| byte.is_ascii_digit()) => Some(Self::Totp(code)),
             RECOVERY_CHARS if is_base32 => Some(Self::Recovery(code)),
-            RESCUE_CHARS if is_base32 => Some(Self::Rescue(code)),
             _ => None,
         }
     }
@@ -79,34 +67,6 @@ pub(super) fn recovery_codes(
     (0..).take(RECOVERY_CODES).map(derive).collect()
 }
 
-/// Creates a code that removes the second factor of the account with this lowercase username.
-#[must_use]
-pub fn rescue_code(key: &SealKey, username: &str, now_us: u64) -> String {
-    with_dashes(&sign_rescue(key, username, now_us / 1_000))
-}
-
-/// Checks that a rescue code was made for this username with this key, and has not expired.
-pub(super) fn check_rescue(key: &SealKey, username: &str, code: &str, now_us: u64) -> Code {
-    let Ok(decoded) = Secret::try_from_base32(code) else { return Code::Wrong };
-    let time = decoded.as_bytes().iter().take(RESCUE_TIME_BYTES);
-    let issued_ms = time.fold(0, |ms, byte| (ms << 8) | u64::from(*byte));
-    let issued_us = issued_ms * 1_000;
-    // Comparing hashes does not reveal how much of the code is right.
-    let is_authentic = token_hash(code) == token_hash(&sign_rescue(key, username, issued_ms));
-    let validity = issued_us.saturating_sub(RESCUE_CLOCK_SKEW_US)..issued_us + RESCUE_LIFETIME_US;
-    if is_authentic && validity.contains(&now_us) {
-        Code::Rescue { issued_us }
-    } else {
-        Code::Wrong
-    }
-}
-
-fn sign_rescue(key: &SealKey, username: &str, issued_ms: u64) -> String {
-    let time = &issued_ms.to_be_bytes()[size_of::<u64>() - RESCUE_TIME_BYTES..];
-    let tag = hmac::sign(&key.rescue_key(), &[time, username.as_bytes()].concat());
-    base32(&[time, &tag.as_ref()[..RESCUE_TAG_BYTES]].concat())
-}
-
 pub(super) fn base32(bytes: &[u8]) -> String {
     Secret::from(bytes).to_base32()
 }
@@ -122,15 +82,13 @@ mod tests {
 
     use super::*;
 
-    const NOW_US: u64 = 1_800_000_000 * SECOND_US;
-
     #[test]
     fn separators_and_case_are_ignored_and_other_input_is_refused() {
         let parse = EnteredCode::parse;
         assert!(parse(" 012\u{a0}345\n") == Some(EnteredCode::Totp("012345".into())));
         let recovery = EnteredCode::Recovery("ABCDEFGH2345WXYZ".into());
         assert!(parse("abcd-EFGH 2345-wxyz") == Some(recovery));
-        let too_long = "A".repeat(RESCUE_CHARS + 1);
+        let too_long = "A".repeat(RECOVERY_CHARS + 1);
         for input in
             ["", "12345", "1234567", "+12345", "ABCDEF", "١٢٣", "ABCDEFGH2345WXY1", &too_long]
         {
@@ -164,30 +122,6 @@ mod tests {
             assert_eq!(code.split('-').map(str::len).collect::<Vec<_>>(), [4; 4]);
             let Some(EnteredCode::Recovery(parsed)) = EnteredCode::parse(&code) else { panic!() };
             assert_eq!(token_hash(&parsed), hash);
-        }
-    }
-
-    #[test]
-    fn a_rescue_code_works_for_one_user_and_key_for_fifteen_minutes() {
-        let key = SealKey::generate();
-        let printed = rescue_code(&key, "ann", NOW_US);
-        let Some(EnteredCode::Rescue(code)) = EnteredCode::parse(&printed) else { panic!() };
-        let (first_us, end_us) = (NOW_US - RESCUE_CLOCK_SKEW_US, NOW_US + RESCUE_LIFETIME_US);
-        for now_us in [first_us, NOW_US, end_us - 1] {
-            assert_eq!(
-                check_rescue(&key, "ann", &code, now_us),
-                Code::Rescue { issued_us: NOW_US }
-            );
-        }
-        for now_us in [first_us - 1, end_us] {
-            assert_eq!(check_rescue(&key, "ann", &code, now_us), Code::Wrong);
-        }
-        assert_eq!(check_rescue(&key, "bob", &code, NOW_US), Code::Wrong);
-        assert_eq!(check_rescue(&SealKey::generate(), "ann", &code, NOW_US), Code::Wrong);
-        for at in 0..code.len() {
-            let mut changed = code.clone();
-            changed.replace_range(at..=at, if code.as_bytes()[at] == b'A' { "B" } else { "A" });
-            assert_eq!(check_rescue(&key, "ann", &changed, NOW_US), Code::Wrong);
         }
     }
 }

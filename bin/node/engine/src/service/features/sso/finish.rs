@@ -293,7 +293,8 @@ impl RequestContext {
         let now_us = self.service.clock_us();
         self.read_untracked(|state| {
             let account = state.sso_account(&identity, link.as_ref(), now_us)?;
-            let factor = state.second_factor(account)?.seed.nonce;
+            let is_rescue = link.is_some_and(|link| state.is_rescue_link(&link, now_us));
+            let factor = state.second_factor(account).filter(|_| !is_rescue)?.seed.nonce;
             Some(PendingLogin { identity, link, account, factor })
         })
     }
