@@ -156,7 +156,7 @@ async fn openldap_signs_people_in_by_their_id() {
     for (line, count) in [
         (format!("{down}: cannot connect"), 3),
         (format!("{up}: the bind works"), 3),
-        ("can unlink".to_owned(), 1),
+        ("never checked".to_owned(), 1),
     ] {
         assert_eq!(doctor.matches(&line).count(), count, "{doctor}");
     }
@@ -164,7 +164,7 @@ async fn openldap_signs_people_in_by_their_id() {
     team.assert_prints(&team.owner, "admin ldap ann", "but has no account");
     links_and_invites(&team).await;
     team.set_policies();
-    assert!(!team.chatctl(&team.owner, "doctor").contains("can unlink"));
+    assert!(!team.chatctl(&team.owner, "doctor").contains("never checked"));
     refusals_look_alike(&team).await;
 
     // A retry on another node opens no second session.

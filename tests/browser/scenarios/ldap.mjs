@@ -56,7 +56,7 @@ async function enterCredentials(person, name, password, within = person.at("ldap
   await within.getByTestId("ldap-password").press("Enter");
 }
 
-/** Ann links her account in the settings. After unlinking, she links it again with a password-reset link. */
+/** Ann links her account in the settings. She cannot unlink it, and links it again with a password-reset link. */
 async function linkAccount(stage, owner, node, password) {
   const local = stage.director.password;
   await stage.account("anna").register();
@@ -72,10 +72,8 @@ async function linkAccount(stage, owner, node, password) {
   await dialog.getByTestId("confirm-password").fill(local);
   await inspect(ann, "ldap-link");
   await enterCredentials(ann, "ann", password, dialog);
-  await ann.at("sso-unlink").click();
-  await ann.at("sso-unlink-dialog").getByTestId("confirm-password").fill(local);
-  await ann.at("sso-unlink-submit").click();
-  await ann.at("sso-link").waitFor();
+  await ann.at("sso-link").waitFor({ state: "hidden" });
+  await ann.at("sso-unlink").waitFor({ state: "hidden" });
   await signOut(ann);
 
   const { token } = await owner.must("POST", "/v1/admin/users/anna/reset");

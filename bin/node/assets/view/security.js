@@ -82,7 +82,7 @@ export class SecurityPanel {
     say(this.sso.status, t(status, { provider: provider ?? t('sso.title') }));
     set(this.sso.status, 'data-on', String(sso_linked));
     show(this.link, !sso_linked);
-    show(this.unlink, sso_linked && canUnlink);
+    show(this.unlink, sso_linked && canUnlink && !security.must_stay_linked);
   }
 
   /** Loads the status, and continues where the user left for the provider. */

@@ -29,7 +29,7 @@ pub(super) async fn check(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
     if let Some(client) = configured
         && client.team_settings().await.is_ok_and(|it| it.password_login == Some(true))
     {
-        let detail = "password login is on, so a person can unlink from the directory and stay";
+        let detail = "password login is on, so accounts that are not linked to the directory are never checked";
         let line = CheckResult::new("ldap", "cluster", Verdict::Warn, detail.to_owned());
         lines.push(line.fix("as an owner, run `chatctl admin settings --password-login off`"));
     }

@@ -194,6 +194,8 @@ pub(crate) struct Security {
     password_login: bool,
     /// Whether your account is linked to the single sign-on provider.
     sso_linked: bool,
+    /// Whether you cannot unlink it, because the provider rechecks your access.
+    must_stay_linked: bool,
     /// Whether this session may omit the password now.
     confirmed: bool,
     /// Whether you have a second factor.
@@ -221,6 +223,7 @@ impl From<second_factor::Security> for Security {
             has_password: security.has_password,
             password_login: security.password_login,
             sso_linked: security.sso_linked,
+            must_stay_linked: security.must_stay_linked,
             confirmed: security.confirmed,
             totp: security.totp,
             recovery_codes_left: security.recovery_codes_left,

@@ -25,7 +25,8 @@ use std::{
 };
 
 use chat::{
-    AccountAction, Action, Rejection, RequestId, TokenHash, limits::LEVEL_12, sessions::Approval,
+    AccountAction, AccountId, Action, Rejection, RequestId, Role, State, TokenHash,
+    limits::LEVEL_12, sessions::Approval,
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
 pub use oidc::HttpClient;
@@ -233,7 +234,7 @@ impl RequestContext {
     /// Unlinks the caller's identity at the provider.
     ///
     /// # Errors
-    /// The password is wrong, no identity is linked, or the account could no longer sign in.
+    /// The password is wrong, no identity is linked, it is rechecked, or the account could no longer sign in.
     pub async fn unlink_identity(
         &self,
         caller: Caller,
@@ -241,8 +242,28 @@ impl RequestContext {
         password: Option<&str>,
     ) -> Result<(), ServiceError> {
         let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let is_refused = self.read_untracked(|state| {
+            self.must_stay_linked(state, caller.account)
+                && !state.remembers(caller.account, request)
+        });
+        if is_refused {
+            return Err(ServiceError {
+                message:
+                    "the provider decides who has access, so only owners can unlink their account"
+                        .to_owned(),
+                hint: "ask an owner for a password-reset link, which unlinks it".to_owned(),
+                ..Rejection::NotAllowed.into()
+            });
+        }
         let action = AccountAction::UnlinkIdentity { password_generation };
         self.execute(caller, request, Action::Account(action)).await.map(drop)
+    }
+
+    /// Whether unlinking would evade the rechecks, which end the access of people who have left.
+    pub(super) fn must_stay_linked(&self, state: &State, account: AccountId) -> bool {
+        self.service.sso().is_ok_and(|sso| sso.recheck.is_some())
+            && state.has_identity(account)
+            && state.account(account).is_some_and(|it| it.role != Role::Owner)
     }
 
     /// Opens a session of the caller's account for a program that holds the token with this hash.
