@@ -30,9 +30,8 @@ pub struct FetchId(pub u64);
 /// A single-step change of membership, leadership or settings. Changes are idempotent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
-    /// Adds a node as a learner, and raises the target size by one. Its store id is recorded when it connects, and
-    /// it is promoted once it has caught up. A store id given here is ignored, except for the one that
-    /// [`Change::set_address`] uses.
+    /// Adds a node as a learner, and raises the target size by one. It is promoted once it has caught up. With a store
+    /// id, only that store is admitted; without one, the first that connects.
     Add(Member),
     /// Removes the node permanently, and lowers the target size by one.
     Remove(NodeId),
@@ -105,6 +104,28 @@ impl Change {
     #[must_use]
     pub fn sets_address(&self) -> bool {
         matches!(self, Self::Add(member) if member.store == SAME_STORE)
+    }
+
+    /// Gives a member's place to the store `new` in one step, so that no other store can take it in between. It is
+    /// refused with [`AlreadyMember`](crate::ProposeError::AlreadyMember) if the member has neither that store nor
+    /// `lost`. Only the server uses it, once no member runs release 0.8.0.
+    ///
+    /// Like [`Change::set_address`], it is a marked [`Change::Add`]: it has no peer address, and `lost` as its URL.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replace_with(node: NodeId, lost: Option<StoreId>, new: StoreId) -> Self {
+        let client = format!("{:032x}", lost.map_or(0, |store| store.0));
+        Self::Add(Member { node, store: Some(new), peer: String::new(), client })
+    }
+
+    /// The lost and the new store, if [`Change::replace_with`] has made this change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replaced_stores(&self) -> Option<(Option<StoreId>, StoreId)> {
+        let Self::Add(Member { store, peer, client, .. }) = self else { return None };
+        let new = store.filter(|_| peer.is_empty() && !self.sets_address())?;
+        let lost = u128::from_str_radix(client, 16).ok()?;
+        Some(((lost != 0).then_some(StoreId(lost)), new))
     }
 }
 

@@ -89,6 +89,13 @@ impl Laptop {
     }
 
     fn run(&self, arguments: &str, input: &str) -> Process {
+        // The temporary directory may be in memory.
+        let creates_node = ["setup", "join"].iter().any(|it| arguments.starts_with(it));
+        let flag = if creates_node { "--allow-data-loss" } else { "" };
+        self.run_exactly(&format!("{arguments} {flag}"), input)
+    }
+
+    fn run_exactly(&self, arguments: &str, input: &str) -> Process {
         let output = tempfile::tempdir().unwrap();
         let [out, err] = ["out", "err"].map(|name| File::create(output.path().join(name)).unwrap());
         let mut command = Command::new(PROGRAMS.node);
@@ -249,7 +256,7 @@ async fn repeating_both_commands_finishes_a_join_that_was_killed_at_any_step() {
         drop(invite);
         wait_until_absent(&owner, id).await;
 
-        // As in a pipe, `join` gets no token if the node is already a member with a disk.
+        // As in a pipe, `join` gets no token if the node already votes.
         let mut invite = a.invite(&b, "");
         eventually("a token or none", async || {
             invite.read("out").ends_with('\n') || invite.child.try_wait().unwrap().is_some()
@@ -288,12 +295,34 @@ async fn a_refused_host_changes_nothing_and_a_backup_sets_up_a_new_cluster() {
     b.node = None;
     let changed = format!("setup 127.0.0.1:{} {flags} --no-retention", b.port);
     b.run(&changed, "").expect(2, "with these flags").await;
+    let changed = format!("setup 127.0.0.1:{} {flags} --drop-invites=false", b.port);
+    b.run(&changed, "").expect(2, "with these flags").await;
     b.run("join", &token).expect(2, "the token's cluster").await;
     b.set_up(&flags).await;
     b.add(&mut c, "", "Node 2 votes").await;
     let reader = client(&[&c], None);
     reader.login("owner", PASSWORD).await.unwrap();
     assert_eq!(full_history(&reader, &general()).await[0].id, sent.id);
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_data_directory_in_memory_needs_a_flag() {
+    let in_memory = || Laptop { home: tempfile::tempdir_in("/dev/shm").unwrap(), ..Laptop::new() };
+    let (mut a, mut b) = (in_memory(), in_memory());
+    let (setup, refusal) = (format!("setup 127.0.0.1:{}", a.port), "add --allow-data-loss");
+    a.run_exactly(&setup, "").expect(2, refusal).await;
+    assert!(!a.file("").exists());
+    a.set_up("").await;
+    a.node = None;
+    a.node = Some(a.run_exactly(&setup, ""));
+
+    let invite = a.invite(&b, "");
+    let token = invite.token().await;
+    b.run_exactly("join", &token).expect(2, refusal).await;
+    assert!(!b.file("").exists());
+    b.join(&token);
+    invite.expect(0, "Node 2 votes").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

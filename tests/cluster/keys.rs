@@ -93,10 +93,13 @@ async fn new_node_directories_name_revived_invites_and_missing_sections() {
     let listed = format!("  {}  by @owner", owner.make_invite(None, None, &[]).await.unwrap().id);
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["backup", cluster.dir().join("backup").to_str().unwrap()]);
-    for (dir, flag, invites) in [("kept", "", 1), ("dropped", " --drop-invites", 0)] {
+    for (dir, flag, invites) in
+        [("kept", " --drop-invites=false", 1), ("dropped", "", 0), ("named", " --drop-invites", 0)]
+    {
         let printed =
             node(&cluster, &format!("restore backup --nodes 127.0.0.1 --dir {dir}{flag}"));
         assert_eq!(printed.matches(&listed).count(), invites, "{printed}");
+        assert_eq!(printed.contains("All invites (1) are revoked"), invites == 0, "{printed}");
         assert!(
             printed.contains("Repeat any offboarding") && printed.contains("[push]"),
             "{printed}"
@@ -130,7 +133,9 @@ async fn a_restore_names_pending_scheduled_messages_or_holds_them() {
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["send", "#general", "later", "--in", "1h"]);
     cli.expect(0, &["backup", cluster.dir().join("backup").to_str().unwrap()]);
-    for (dir, flag, pending) in [("kept", "", 1), ("held", " --hold-scheduled", 0)] {
+    for (dir, flag, pending) in
+        [("kept", " --hold-scheduled=false", 1), ("held", "", 0), ("named", " --hold-scheduled", 0)]
+    {
         let printed =
             node(&cluster, &format!("restore backup --nodes 127.0.0.1 --dir {dir}{flag}"));
         assert_eq!(
@@ -140,5 +145,19 @@ async fn a_restore_names_pending_scheduled_messages_or_holds_them() {
         );
         let contents = Contents::of(&cluster.dir().join(dir).join("node-1/data/backup")).unwrap();
         assert_eq!((contents.scheduled.len(), contents.head.entries), (pending, 1));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_revokes_invites_and_holds_scheduled_messages_by_default() {
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
+    owner.make_invite(None, None, &[]).await.unwrap();
+    Cli::logged_in(&cluster, "owner").expect(0, &["send", "#general", "later", "--in", "1h"]);
+    cluster.kill(1);
+    for (flags, left) in [(&["--drop-invites=false", "--hold-scheduled=false"][..], 1), (&[], 0)] {
+        let (recovered, printed) = cluster.recover_with(flags);
+        let contents = Contents::of(&recovered.node_dir(1).join("data/backup")).unwrap();
+        assert_eq!((contents.invites.len(), contents.scheduled.len()), (left, left));
+        assert_eq!(printed.contains("All scheduled messages (1) are held"), left == 0, "{printed}");
     }
 }

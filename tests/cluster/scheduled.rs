@@ -93,7 +93,7 @@ async fn a_scheduled_message_is_posted_once_through_a_failover_and_a_restore() {
     );
     assert_eq!(run(&cli, "bob", "mentions").len(), 2);
 
-    let mut restored = Cluster::restore(PROGRAMS, 1, &backup);
+    let mut restored = Cluster::restore_unchanged(PROGRAMS, &backup, None);
     restored.spawn_all().await;
     let cli = Profiles { cluster: &restored, home: tempfile::tempdir().unwrap() };
     run(&cli, "owner", "login owner");

@@ -69,9 +69,11 @@ fn describe(help: &str, command: &str, facts: &mut Facts) -> Vec<String> {
 
 fn flag(line: &str, command: &str, needed: &[String], facts: &mut Facts) {
     let names = line.split("  ").next().unwrap_or_default();
-    for name in names.split([' ', ',']).filter(|word| word.starts_with('-')) {
+    for name in names.split([' ', ',', '[']).filter(|word| word.starts_with('-')) {
         let place = format!("takes {command} {name}");
         let mut meaning = if names.contains('<') { value(line) } else { Meaning::of("flag") };
+        // Its value is optional.
+        meaning.kinds.extend(names.contains("[=<").then(|| "flag".to_owned()));
         meaning.is_required = needed.iter().any(|word| word == name);
         facts.insert(place.clone(), meaning);
         for one in bracketed(line, "possible values: ").iter().flat_map(|all| all.split(", ")) {

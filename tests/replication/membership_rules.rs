@@ -106,6 +106,51 @@ fn invalid_changes_are_refused_with_a_reason() {
     assert_eq!(refused(&mut follower, Change::Remove(NodeId(3))), ProposeError::NoLeader);
 }
 
+#[test]
+fn a_change_that_names_a_store_admits_no_other() {
+    let added = Change::Add(replication::Member { store: Some(other(4).store), ..member(4) });
+    let replaced = Change::replace_with(NodeId(3), Some(voter(3).store), other(3).store);
+    for (node, what) in [(4, added), (3, replaced)] {
+        let mut one = leader(3);
+        let learners = written(&change(&mut one, what.clone())).unwrap().learners;
+        assert_eq!((learners.len(), learners[0].store), (1, Some(other(node).store)));
+        one.sync();
+        one.receive(2, appended(2, 2));
+
+        let is_named = |effects: &[Effect]| {
+            let is_notice =
+                |it: &Effect| matches!(it, Effect::Send { message: Message::Named { .. }, .. });
+            effects.iter().any(is_notice)
+        };
+        let stranger = VoterId { store: StoreId(0xdead), ..voter(node) };
+        let effects = one.receive_from(stranger, Message::Bind { joined: true });
+        assert!(written(&effects).is_none() && !is_named(&effects), "{effects:?}");
+        assert!(is_named(&one.receive_from(other(node), Message::Bind { joined: true })));
+
+        let retried = one.input(Input::Reconfigure { id: ProposalId(8), change: what });
+        assert!(written(&retried).is_none() && one.replica.status().last.index == Index(3));
+    }
+}
+
+#[test]
+fn a_named_store_replaces_only_the_expected_one_and_is_never_a_former_one() {
+    let (mut one, fresh) = (with_a_learner(), StoreId(0xf00d));
+    one.sync();
+    one.receive(2, appended(2, 3));
+    for (node, lost, new, refusal) in [
+        (3, Some(voter(3).store), fresh, ProposeError::AlreadyMember),
+        (3, None, fresh, ProposeError::AlreadyMember),
+        (3, Some(other(3).store), voter(3).store, ProposeError::AlreadyMember),
+        (4, None, fresh, ProposeError::NotMember),
+    ] {
+        assert_eq!(refused(&mut one, Change::replace_with(NodeId(node), lost, new)), refusal);
+    }
+    let again = Change::Add(replication::Member { store: Some(fresh), ..member(3) });
+    assert_eq!(refused(&mut one, again), ProposeError::AlreadyMember);
+    let next = change(&mut one, Change::replace_with(NodeId(3), Some(other(3).store), fresh));
+    assert_eq!(written(&next).unwrap().learners[0].store, Some(fresh));
+}
+
 /// A caller that does not know the outcome of a change retries it.
 #[test]
 fn changes_are_idempotent() {

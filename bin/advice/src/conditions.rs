@@ -12,6 +12,11 @@ impl Site {
         Action::Start.on(id).then(unreachable).or(When::HostLost(id), self.replace(id, On::New))
     }
 
+    /// The same for a learner. `invite` names its disk in advance, so its `join` may also have failed.
+    pub fn learner_down(&self, id: u64, seen_by: Option<u64>) -> Advice {
+        self.node_down(id, seen_by).or(When::Absent(id), remove(id))
+    }
+
     /// Chat is down. `stopped` has the members that do not run, `lost` those that run without their data, and `best`
     /// the running one with the most data. The first node of `link` cannot reach the host of the second.
     pub fn outage(
@@ -22,15 +27,28 @@ impl Site {
         link: Option<[u64; 2]>,
     ) -> Advice {
         // Any of them may have newer data.
-        let mut advice = Advice::default();
-        if !stopped.is_empty() {
-            advice = Action::Start.on(On::Nodes(stopped.to_vec())).then(self.unreachable(link));
-        }
+        let mut advice = self.start_all(stopped, link);
         for id in lost {
             advice = advice.or(When::HasDirectory((*id).into()), Action::PutBack.on(*id));
         }
         let source = best.filter(|_| stopped.is_empty()).map_or(On::Newest, On::from);
         advice.or(When::QuorumLost, Action::Stop.on(On::All).then(self.recover(source, "")))
+    }
+
+    /// Chat is down, because these voters wait for their peers after a reboot. `stopped` and `link` are as in
+    /// [`Self::outage`].
+    pub fn awaits_peers(&self, waiting: &[u64], stopped: &[u64], link: Option<[u64; 2]>) -> Advice {
+        let on = On::Nodes(waiting.to_vec());
+        let alone = self.run("continue-alone", on.clone(), "");
+        self.start_all(stopped, link)
+            .or(When::MayContinue(on), alone.losing("any newer writes on the lost disks"))
+    }
+
+    fn start_all(&self, stopped: &[u64], link: Option<[u64; 2]>) -> Advice {
+        if stopped.is_empty() {
+            return Advice::default();
+        }
+        Action::Start.on(On::Nodes(stopped.to_vec())).then(self.unreachable(link))
     }
 
     /// The alternatives for a host that may be running.
@@ -73,6 +91,20 @@ impl Site {
         salvage.or(When::ChatUp, self.readmit(id, on))
     }
 
+    /// A readmitted host has a forked history in this former data directory.
+    pub fn salvage_old_data(&self, id: u64, dir: &Path) -> Advice {
+        let out = format!("salvaged-{id}-{}.jsonl", dir.extension().unwrap_or_default().display());
+        self.run(&format!("salvage --data {} --out {out}", Self::quote(dir)), id, "")
+            .then(Advice::wait("the node deletes that directory after the erasure deadline"))
+    }
+
+    /// A host has a former data directory that its node does not delete.
+    pub fn delete_old_data(&self, id: u64, dir: &Path) -> Advice {
+        let sudo = if self.dir.is_some() { "" } else { "sudo " };
+        let delete = Action::Run(format!("{sudo}rm -r {}", Self::quote(dir)), String::new());
+        Advice::default().or(When::Unneeded, delete.on(id).losing("the messages that only it has"))
+    }
+
     /// This node cannot start from its data. With `is_copy`, that is an older copy; otherwise it is damaged.
     pub fn unusable_data(&self, is_copy: bool) -> Advice {
         let Some(own) = self.own.as_ref().filter(|own| is_copy || !own.is_alone) else {
@@ -99,7 +131,7 @@ impl Site {
         let command = format!("{} recover --force --config {config}{flags}", self.program());
         Action::Run(command, String::new())
             .on(on)
-            .losing("all sessions, and any writes that it cannot read there")
+            .losing("all sessions and invitations, and any writes that it cannot read there")
     }
 
     /// Stores a host's present address.
@@ -161,10 +193,9 @@ impl Site {
     ) -> Advice {
         let invite = self.run(&format!("invite {}", Self::quote(Path::new(address))), On::Here, "");
         absent.into_iter().fold(Advice::default(), |advice, id| {
-            let remove = Advice::run(format!("chatctl cluster remove {id}")).losing(data_of(id));
             advice.or(
                 When::DiskLost(id),
-                remove.then(invite.clone()).then(self.run("join", On::New, "")),
+                remove(id).then(invite.clone()).then(self.run("join", On::New, "")),
             )
         })
     }
@@ -251,6 +282,10 @@ impl Advice {
         Self::wait("a damaged state is rebuilt automatically, and nothing is lost")
             .or(When::Lasts, Action::Upgrade.on(On::All).then(Action::Start.on(On::All)))
     }
+}
+
+fn remove(id: u64) -> Advice {
+    Advice::run(format!("chatctl cluster remove {id}")).losing(data_of(id))
 }
 
 fn replace_disk(id: u64) -> Advice {

@@ -36,6 +36,8 @@ pub enum When {
     DiskLost(u64),
     /// Chat is down although every node that can run does so.
     QuorumLost,
+    /// No other node can have newer data than these.
+    MayContinue(On),
     /// Chat is up.
     ChatUp,
     /// The host has another address than before.
@@ -52,6 +54,8 @@ pub enum When {
     Absent(u64),
     /// The host was removed on purpose, or another has taken its place.
     Unwanted(On),
+    /// The operator no longer needs the data that the finding has named.
+    Unneeded,
     /// The operator has an S3 bucket for backups.
     HasBucket,
     /// The operator has another way to keep backups away from the hosts.
@@ -237,6 +241,9 @@ impl fmt::Display for When {
             Self::HostLost(id) => write!(f, "the host of node {id} is lost"),
             Self::DiskLost(id) => write!(f, "the disk of node {id} is lost"),
             Self::QuorumLost => f.write_str("chat stays down because a host or a disk is lost"),
+            Self::MayContinue(on) => {
+                write!(f, "the other disks are lost or no older copy was restored on {}", on.host())
+            }
             Self::ChatUp => f.write_str("chat is up"),
             Self::Moved(On::That) => f.write_str("a host has a new address"),
             Self::Moved(on) => write!(f, "{} has a new address", on.host()),
@@ -247,6 +254,7 @@ impl fmt::Display for When {
             Self::Runs(id) => write!(f, "node {id} runs but stays unreachable"),
             Self::Absent(id) => write!(f, "the status lists node {id} as absent"),
             Self::Unwanted(on) => write!(f, "{} should not be in the cluster", on.host()),
+            Self::Unneeded => f.write_str("you no longer need that data"),
             Self::HasBucket => f.write_str("you have an S3 bucket"),
             Self::CopiesBackups => f.write_str("you copy the backups elsewhere yourself"),
             Self::Lasts => f.write_str("this lasts"),

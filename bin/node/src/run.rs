@@ -6,10 +6,10 @@
 //! - the exception is a state that differs from the other nodes': the node drops its requests, and rebuilds it;
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
-mod boot;
+pub(crate) mod boot;
 mod bot_client;
 mod http_options;
-mod join;
+pub(crate) mod join;
 mod nofile_limit;
 pub(crate) mod outbound_clients;
 mod port;
@@ -265,6 +265,7 @@ impl Node {
         let (peers, stop) = (presence_peers.outgoing.clone(), close_out.clone());
         tasks.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
         let data_dir = config.node.data_dir.clone();
+        tasks.spawn(service.clone().erase_old_data(data_dir.clone(), close_out.clone()).map(Ok));
         tasks.spawn(service.clone().finish_move(data_dir, close_out.clone()).map(Ok));
         tasks.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);

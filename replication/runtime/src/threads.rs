@@ -4,6 +4,7 @@
 //! - identity and ownership of the data are verified before the first message is sent;
 //! - if one of these threads panics, the process aborts, because a half-dead node is worse than a dead one.
 
+pub mod boot_record;
 pub mod broadcast;
 mod disk_space;
 mod event_loop;
@@ -43,7 +44,6 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-pub use self::monitor::{Leadership, Monitor, QueueLengths};
 use self::{
     broadcast::{BroadcastChannels, BroadcastRelay},
     disk_space::{DataDisk, SpaceMonitor},
@@ -60,6 +60,10 @@ pub(crate) use self::{
     disk_space::DatabaseSpace,
     open::{Booted, Opened},
     tasks::Ended,
+};
+pub use self::{
+    fsync_check::is_in_memory,
+    monitor::{Leadership, Monitor, QueueLengths},
 };
 use crate::{
     Observer, StateMachine,
@@ -85,6 +89,8 @@ const PORT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 #[derive(Clone, Debug)]
 pub struct Deployment {
     pub data_dir: PathBuf,
+    /// The directory of the [boot record](boot_record).
+    pub runtime_dir: PathBuf,
     /// The UDP address for peers.
     pub listen: SocketAddr,
     pub tls: TlsOptions,
@@ -132,8 +138,15 @@ impl<S: StateMachine> Running<S> {
         booted: Booted<S>,
         observer: Arc<dyn Observer<S>>,
     ) -> Result<(Self, BroadcastChannels), StartError> {
-        let Booted { loaded, clock, deployment, sync_times, lock, watermarks: (file, watermarks) } =
-            booted;
+        let Booted {
+            loaded,
+            clock,
+            deployment,
+            sync_times,
+            lock,
+            watermarks: (file, watermarks),
+            boot_record,
+        } = booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
         let (transport, peer_events) =
@@ -167,7 +180,7 @@ impl<S: StateMachine> Running<S> {
             fetched,
             sync_times,
             space: SpaceMonitor::of(disk.clone(), Arc::clone(monitor)).watch(),
-            watermarks: WatermarkWriter::start(file),
+            watermarks: WatermarkWriter::start(file, boot_record),
             storing_hold: None,
             thread_times_ns: (0, 0),
             transfer_server: TransferServer::start(shared.store.clone(), Arc::clone(&transport))

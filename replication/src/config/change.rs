@@ -2,7 +2,7 @@
 //!
 //! Invariants: only the operator's requests change the target size, and the mode always fits the number of voters.
 
-use election::{Index, NodeId, VOTERS_MAX};
+use election::{Index, NodeId, StoreId, VOTERS_MAX};
 
 use super::{ADDRESS_BYTES_MAX, ClusterConfig, MEMBERS_MAX, Member, default_mode};
 use crate::{Change, ProposeError};
@@ -11,22 +11,25 @@ impl ClusterConfig {
     /// Applies a change to this configuration, which is at `index`.
     pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, ProposeError> {
         let mut next = Self { predecessor: index, ..self.clone() };
-        let sets_address = change.sets_address();
+        let (sets_address, stores) = (change.sets_address(), change.replaced_stores());
         match (change.settings_after(self.settings), change) {
             (Some(settings), _) => {
                 settings.check().map_err(|_out_of_bounds| ProposeError::Unsupported)?;
                 next.settings = settings;
             }
             (None, Change::Add(member)) if sets_address => next.set_address(member)?,
-            (None, Change::Add(member)) => next.add(member)?,
+            (None, Change::Add(member)) => match stores {
+                Some((lost, _)) if self.member(member.node).is_some_and(|it| it.store != lost) => {
+                    return Err(ProposeError::AlreadyMember);
+                }
+                Some((_, new)) => next.replace(member.node, Some(new))?,
+                None => next.add(member)?,
+            },
             (None, Change::Remove(node)) => {
                 next.remove_member(node).ok_or(ProposeError::NotMember)?;
                 next.target_size = next.target_size.saturating_sub(1).max(1);
             }
-            (None, Change::Replace(node, _)) => {
-                let member = next.remove_member(node).ok_or(ProposeError::NotMember)?;
-                insert(&mut next.learners, Member { store: None, ..member });
-            }
+            (None, Change::Replace(node, _)) => next.replace(node, None)?,
             (None, Change::Transfer(_) | Change::Set(_)) => {}
         }
         if next.voters.is_empty() {
@@ -76,8 +79,15 @@ impl ClusterConfig {
         if member.peer.len().max(member.client.len()) > ADDRESS_BYTES_MAX {
             return Err(ProposeError::TooLarge);
         }
-        insert(&mut self.learners, Member { store: None, ..member });
+        insert(&mut self.learners, member);
         self.target_size += 1;
+        Ok(())
+    }
+
+    /// Makes a member a learner with this store, or one that awaits any store.
+    fn replace(&mut self, node: NodeId, store: Option<StoreId>) -> Result<(), ProposeError> {
+        let member = self.remove_member(node).ok_or(ProposeError::NotMember)?;
+        insert(&mut self.learners, Member { store, ..member });
         Ok(())
     }
 

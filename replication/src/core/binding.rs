@@ -8,7 +8,7 @@
 //! After the genesis, the log defines the bindings. A node that is added, or returns with a replacement disk, also
 //! sends `Bind`. The leader writes its store id into the configuration, and the node receives `Named`. Genesis
 //! bindings no longer apply. If the node id still belongs to another store, the new node waits. It is halted only
-//! if that other store is running.
+//! if that other store is running. A change can also name the store in advance, and then no other is admitted.
 //!
 //! Invariants:
 //! - a genesis voter responds only to `Bind` until it is bound;

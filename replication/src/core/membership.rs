@@ -10,7 +10,7 @@
 //! - changes are idempotent: a repeated one appends a no-op instead.
 
 use bytes::Bytes;
-use election::{EntryId, Index, Micros, NodeId};
+use election::{EntryId, Index, Micros, NodeId, VoterId};
 use wal::EntryKind;
 
 use super::{Core, electorate, forward::Origin, proposal::reply};
@@ -84,6 +84,9 @@ impl Core {
             // An earlier entry made the change, and this no-op commits after it.
             return Ok(self.append_own(now, EntryKind::NoOp, Bytes::new(), effects));
         }
+        if self.admits_former_store(&change) {
+            return Err(ProposeError::AlreadyMember);
+        }
         let next = self.log.config().changed(self.log.config_index(), change)?;
         if !next.voters.iter().any(|member| member.node == self.me.node) {
             // A leader does not remove itself: its successor makes the change.
@@ -108,6 +111,13 @@ impl Core {
         }
     }
 
+    /// Whether `change` names a store that an earlier configuration had. A removed identity never returns.
+    fn admits_former_store(&self, change: &Change) -> bool {
+        let Change::Add(new) = change else { return false };
+        let id = new.store.map(|store| VoterId { node: new.node, store });
+        id.is_some_and(|id| self.was_named_before(self.log.config_index(), id))
+    }
+
     /// Whether `change` has already been applied. The operator may repeat a request.
     fn is_done(&self, change: &Change) -> bool {
         let member = |node: NodeId| self.log.config().member(node);
@@ -117,7 +127,10 @@ impl Core {
         }
         match change {
             Change::Add(wanted) => member(wanted.node).is_some_and(|known| {
-                (&known.peer, &known.client) == (&wanted.peer, &wanted.client)
+                let has_addresses = (&known.peer, &known.client) == (&wanted.peer, &wanted.client);
+                let names_store = wanted.store.is_some() && !change.sets_address();
+                (has_addresses || change.replaced_stores().is_some())
+                    && (!names_store || known.store == wanted.store)
             }),
             Change::Remove(node) => {
                 let mut configs = self.log.configs();

@@ -14,10 +14,12 @@ use tests::{
 
 use super::{Laptop, client, three_laptops, wait_until_absent};
 
-/// The files directly in a directory, with their contents.
+/// The files directly in a directory, with their contents, but without the marker of `join`, which the node may be
+/// replacing.
 fn contents(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(dir).unwrap().map(Result::unwrap);
     entries
+        .filter(|it| !it.file_name().to_string_lossy().starts_with("READMITTED"))
         .filter_map(|it| Some((it.file_name().into_string().ok()?, fs::read(it.path()).ok()?)))
         .collect()
 }
@@ -143,4 +145,66 @@ async fn a_member_keeps_its_settings_and_its_old_data_when_it_is_readmitted() {
     a.node = None;
     b.add(&mut a, "--replace", "Node 1 votes").await;
     assert!(contents(&a.file("data.old-1")) == data && a.file("data.old-2").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_host_does_not_take_the_place_of_one_whose_join_was_interrupted() {
+    let ([_a, b, mut old], owner) = three_laptops(NEWEST_LEVEL).await;
+    let owner = client(&[&b], owner.token());
+    let first_disk = disk(&owner.cluster().await.unwrap(), 3);
+    old.wipe();
+    wait_until_absent(&owner, 3).await;
+
+    // This file makes `join` fail after the admission.
+    let mut new = Laptop { port: old.port, ..Laptop::new() };
+    fs::create_dir_all(new.file("ca.pem/occupied")).unwrap();
+    let invite = b.invite(&new, "--replace");
+    let join = new.run("join", &invite.token().await);
+    tokio::join!(join.expect(1, "ca.pem"), invite.expect(1, "Admitted"));
+    fs::remove_dir_all(new.file("ca.pem")).unwrap();
+    let admitted = disk(&owner.cluster().await.unwrap(), 3);
+    assert_ne!(admitted, first_disk);
+
+    old.join("");
+    wait_for_joiner(&owner, 3).await;
+    send(&owner, "a private message").await;
+    b.invite(&new, "").expect(2, "a node with id 3 is waiting").await;
+    let status = owner.cluster().await.unwrap();
+    assert!(disk(&status, 3) == admitted && fix(&status, "disk_lost").contains("a former host"));
+    let has_message = |bytes: &Vec<u8>| bytes.windows(17).any(|it| it == b"a private message");
+    assert!(!contents(&old.file("data")).values().any(has_message));
+
+    old.node = None;
+    b.add(&mut new, "", "Node 3 votes").await;
+    assert_has_only(&new, &owner, "a private message").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_readmitted_host_erases_its_old_data_but_no_retired_node_and_no_unsalvaged_fork() {
+    let ([a, b, mut c], owner) = three_laptops(NEWEST_LEVEL).await;
+    let owner = client(&[&b], owner.token());
+    send(&owner, "before").await;
+    assert_has_only(&c, &owner, "before").await;
+    b.chatctl(&owner, "admin settings --erase-within 5s");
+    c.node = None;
+    fs::write(c.file("data/FORKED"), "peer = 1\ndiffers_at = 1\ncommon = 0\n").unwrap();
+    a.add(&mut c, "--replace", "Node 3 votes").await;
+    assert!(c.node.as_ref().unwrap().read("err").contains("and you have salvaged"));
+    c.node = None;
+    c.run("retire", "").expect(0, "").await;
+    a.add(&mut c, "--replace", "Node 3 votes").await;
+    c.node = None;
+    a.add(&mut c, "--replace", "Node 3 votes").await;
+    assert!(c.node.as_ref().unwrap().read("err").contains("data.old-3. The node deletes it"));
+
+    eventually("the old data is erased", async || !c.file("data.old-3").exists()).await;
+    let status = owner.cluster().await.unwrap();
+    assert!(fix(&status, "old_data_kept").contains("team/data.old-2`"), "{status:?}");
+    let steps = fix(&status, "fork_unsalvaged");
+    let (_, command) = steps.split_once("`node ").unwrap();
+    c.run(command.split_once(" --dir").unwrap().0, "").expect(0, "").await;
+    let salvaged = fs::read_to_string(c.home.path().join("salvaged-3-old-1.jsonl")).unwrap();
+    assert!(salvaged.contains("before"), "{salvaged}");
+    eventually("the fork is erased", async || !c.file("data.old-1").exists()).await;
+    assert!(c.file("data.old-2/genesis").exists());
 }

@@ -70,11 +70,8 @@ impl Team {
     /// Like [`Self::start`], with a backup of the unpacked cluster `original`.
     pub(super) async fn restore(row: &'static Row, original: &Cluster, backup: &Path) -> Self {
         // Nothing is sealed below this level.
-        let cluster = if *row.levels.end() < LEVEL_12 {
-            Cluster::restore(PROGRAMS, 1, backup)
-        } else {
-            Cluster::restore_sealed(PROGRAMS, 1, backup, &original.node_dir(1).join("seal.key"))
-        };
+        let key = (*row.levels.end() >= LEVEL_12).then(|| original.node_dir(1).join("seal.key"));
+        let cluster = Cluster::restore_unchanged(PROGRAMS, backup, key.as_deref());
         Self::start(row, cluster, Source::Backup).await
     }
 

@@ -66,7 +66,7 @@ impl Download {
     }
 
     fn restore(&self) -> Cluster {
-        Cluster::restore_sealed(PROGRAMS, 1, &self.point, &self.config.join("seal.key"))
+        Cluster::restore_unchanged(PROGRAMS, &self.point, Some(&self.config.join("seal.key")))
     }
 
     /// Starts a cluster from it, and returns the texts of `#general`.
@@ -147,7 +147,7 @@ async fn a_restore_keeps_what_the_owner_has_chosen_since_the_upgrade() {
     let backup = original.dir().join("upgraded.backup");
     team.cli.expect(0, &["backup", backup.to_str().unwrap()]);
     let key = original.node_dir(1).join("seal.key");
-    let mut cluster = Cluster::restore_sealed(PROGRAMS, 1, &backup, &key);
+    let mut cluster = Cluster::restore_unchanged(PROGRAMS, &backup, Some(&key));
     cluster.spawn_all().await;
     let (api, _) = log_in(row(8), &cluster).await;
     eventually("the level is reached", async || {

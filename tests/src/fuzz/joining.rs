@@ -60,7 +60,12 @@ fn messages() -> Vec<Vec<u8>> {
     let failure = Failure { message: "the new host cannot reach node 1".repeat(4), code: 3 };
     let shared = [("ca.key".to_owned(), Contents(vec![7; 16]))].into();
     let requests = [
-        Request::Install(NodeFiles { config: config.clone(), cluster: u128::MAX, shared }),
+        Request::Install(NodeFiles {
+            config: config.clone(),
+            cluster: u128::MAX,
+            shared,
+            genesis: Some(Contents(vec![1; 16])),
+        }),
         Request::Check(Requirements {
             version: "0.7.0".to_owned(),
             level: 17,
@@ -73,7 +78,7 @@ fn messages() -> Vec<Vec<u8>> {
     requests
         .iter()
         .map(message::encode)
-        .chain([Ok(()), Err(failure)].iter().map(message::encode))
+        .chain([Ok(None), Ok(Some(u128::MAX)), Err(failure)].iter().map(message::encode))
         .collect()
 }
 

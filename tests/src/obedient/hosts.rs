@@ -24,6 +24,8 @@ use crate::{
 /// The machines without a node, for those that are added or replace one.
 const SPARES: u64 = 8;
 const DISK_BYTES: u64 = 20 << 30;
+/// The flag that `setup` and `join` need here, because a tmpfs stands for each disk.
+pub(super) const ALLOW_DATA_LOSS: &str = "--allow-data-loss";
 /// As in `holdfast.service`.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 const FINAL_EXIT_CODES: [i32; 3] = [0, 2, 4];
@@ -108,6 +110,12 @@ impl Host {
             child.kill().unwrap();
             child.wait().unwrap();
         }
+    }
+
+    /// Switches it off, so that its node's next start follows a reboot.
+    pub(super) fn power_off(&mut self) {
+        self.kill();
+        run(Command::new("rm").arg("-rf").arg(self.outside.join("run")));
     }
 
     pub(super) fn set_clock(&mut self, offset: &str) {
@@ -220,6 +228,7 @@ impl Hosts {
             .current_dir(self.home.path())
             .stdin(Stdio::null());
         command.env("LD_PRELOAD", require(Cluster::clock_library()));
+        command.env("RUNTIME_DIRECTORY", outside.join("run"));
         command.env("FAKETIME_TIMESTAMP_FILE", outside.join("clock"));
         command.envs([("FAKETIME_CACHE_DURATION", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]);
         command

@@ -15,13 +15,13 @@ use tokio::{
 
 use super::{
     Round,
-    hosts::{Host, copy},
+    hosts::{ALLOW_DATA_LOSS, Host, copy},
     sentences::{self, Start, Step},
     team::Ran,
 };
 
 /// The kinds of actions that the rounds must need between them.
-pub const ACTIONS: [&str; 16] = [
+pub const ACTIONS: [&str; 17] = [
     "start",
     "stop",
     "wait",
@@ -38,6 +38,7 @@ pub const ACTIONS: [&str; 16] = [
     "recover",
     "install",
     "confirm-time",
+    "continue-alone",
 ];
 /// Waiting is not counted.
 pub(super) const STEPS_PER_HOST_MAX: usize = 12;
@@ -194,12 +195,18 @@ impl Round {
         let is_gone = |it: &Host| it.is_lost || it.has_lost_data && it.newer_data.is_none();
         let (on, is_it): (_, &dyn Fn(&Host) -> bool) = match fact {
             When::Always | When::Otherwise => return true,
-            When::Lasts | When::HasBucket | When::CopiesBackups => return false,
+            When::Lasts | When::Unneeded | When::HasBucket | When::CopiesBackups => return false,
             When::ChatUp => return self.is_chat_up().await,
             When::QuorumLost => {
                 let is_missed =
                     |it: &Host| is_gone(it) && it.unwanted_after.is_none() && it.id().is_some();
                 return self.hosts.find(is_missed).is_some() && !self.is_chat_up().await;
+            }
+            When::MayContinue(on) => {
+                let (named, wanted) = (self.named(on, reading), self.hosts.filter(Host::is_wanted));
+                let mut others = wanted.iter().filter(|host| !named.contains(host));
+                return others.all(|host| is_gone(&self.hosts.all[*host]))
+                    || named.iter().all(|host| !self.hosts.all[*host].has_lost_data);
             }
             When::Absent(id) => return self.is_absent(*id).await,
             When::FormerHostRuns(id) => {
@@ -500,6 +507,7 @@ impl Round {
         reading: &mut Reading,
     ) -> Result<(), Refused> {
         let (mut command, mut invite) = (self.hosts.command(host, words), None);
+        command.arg(ALLOW_DATA_LOSS);
         if let Some((child, _, token)) = reading.invitation.take() {
             let file = self.hosts.home.path().join("token");
             std::fs::write(&file, token).unwrap();

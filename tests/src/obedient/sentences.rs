@@ -80,6 +80,7 @@ fn when(text: &str) -> Option<When> {
         "chat is up" => Some(When::ChatUp),
         "you have an S3 bucket" => Some(When::HasBucket),
         "you copy the backups elsewhere yourself" => Some(When::CopiesBackups),
+        "you no longer need that data" => Some(When::Unneeded),
         "this lasts" => Some(When::Lasts),
         _ => None,
     };
@@ -90,6 +91,9 @@ fn when(text: &str) -> Option<When> {
         id("a former host of node ", " is running").map(When::FormerHostRuns),
         id("node ", " runs but stays unreachable").map(When::Runs),
         id("the status lists node ", " as absent").map(When::Absent),
+        between("the other disks are lost or no older copy was restored on ", "")
+            .and_then(subject)
+            .map(When::MayContinue),
         between("", " has a new address").and_then(subject).map(When::Moved),
         between("the clock of ", " is wrong").and_then(subject).map(When::ClockWrong),
         between("you have a newer data directory of ", "")

@@ -91,8 +91,10 @@ impl Round {
         let address = self.hosts.new_address();
         let first = self.hosts.at(&address);
         let dir = self.hosts.all[first].dir.clone();
-        let setup =
-            self.hosts.command(first, &["setup", &address, "--dir", &dir.to_string_lossy()]);
+        let setup = self.hosts.command(
+            first,
+            &["setup", &address, super::hosts::ALLOW_DATA_LOSS, "--dir", &dir.to_string_lossy()],
+        );
         self.hosts.become_node(first, setup);
         while self.hosts.all[first].id().is_none() {
             assert!(self.hosts.all[first].is_running(), "{}", self.hosts.all[first].log());

@@ -10,12 +10,14 @@ use engine::{
 
 use crate::cli::{
     container::VOLUME,
+    continue_alone::ContinueAloneArgs,
     help,
     joining::{invite::InviteArgs, join::JoinArgs, retire::RetireArgs, setup::SetupArgs},
     manifests::PlatformArgs,
     offsite::OffsiteCommand,
     public::PublicArgs,
-    restore::RestoreOptions,
+    rescue::RescueArgs,
+    restore::{ContentOptions, RestoreOptions},
     wal::args::WalCommand,
 };
 
@@ -76,13 +78,14 @@ pub(crate) enum Command {
     Restore(RestoreArgs),
     /// Create a new cluster from one node's data after the other nodes are permanently lost.
     Recover(RecoverArgs),
+    /// Let this host's node serve after a reboot, although most other nodes are down.
+    ContinueAlone(ContinueAloneArgs),
     /// Write the messages that only a forked node has to a file, as JSON lines.
     Salvage(SalvageArgs),
     /// Remove the fork marker from a node's data directory, so that the node can start again.
     ClearFork(ClearForkArgs),
-    /// Help a user who has lost both their second factor and their recovery codes.
-    #[command(subcommand)]
-    SecondFactor(SecondFactorCommand),
+    /// Print a link that gets a locked-out user back in, without a password, a second factor or e-mail.
+    Rescue(RescueArgs),
     /// Install a node's directory as this host's service, in /etc/holdfast and /var/lib/holdfast.
     Install(InstallArgs),
     /// Prepare a container's volume and run a node on it. This is the image's default command.
@@ -132,7 +135,7 @@ pub(crate) struct HealthArgs {
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = format!("A node stops with exit code 4 when its history has forked from the one that the cluster serves. This \
-                  command reads its data directory without changing it, and writes one JSON object for each message \
+                  command reads its data directory, marks it as salvaged, and writes one JSON object for each message \
                   that was sent or edited after the fork. The file contains private messages, and only its owner \
                   can read it.\n\n\
                   Example:\n  {PROGRAM} salvage --config node-2/node.toml --out salvaged.jsonl")
@@ -144,6 +147,9 @@ pub(crate) struct SalvageArgs {
     /// The directory of that file, in place of --config.
     #[arg(long, value_name = "DIR", conflicts_with = "config")]
     pub(crate) dir: Option<PathBuf>,
+    /// Read this former data directory of the host, such as data.old-1. The node may be running.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data: Option<PathBuf>,
     /// The file to write. It must not exist.
     #[arg(long, value_name = "FILE")]
     pub(crate) out: PathBuf,
@@ -376,9 +382,8 @@ pub(crate) struct RecoverArgs {
     /// Go on without this log entry, at which a bug stops the nodes. May be repeated.
     #[arg(long, value_name = "N")]
     pub(crate) skip_entry: Vec<u64>,
-    /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
-    #[arg(long)]
-    pub(crate) no_retention: bool,
+    #[command(flatten)]
+    pub(crate) content: ContentOptions,
     /// Create the new cluster. Prompts for the cluster's name to confirm.
     #[arg(long)]
     pub(crate) force: bool,
@@ -442,24 +447,6 @@ pub(crate) enum CertsCommand {
         /// Show only this node's certificate.
         #[arg(long, value_name = "N")]
         node: Option<u64>,
-    },
-}
-
-/// `node second-factor`
-#[derive(Clone, Debug, Subcommand)]
-pub(crate) enum SecondFactorCommand {
-    /// Print a code that removes a user's second factor when they sign in with it.
-    #[command(
-        after_help = "The code is valid for 15 minutes, and the user also needs their password or single sign-on. This \
-                      command reads only node.toml and seal.key, so the node may be running.\n\n\
-                      Example:\n  node second-factor rescue alice --config node-1/node.toml"
-    )]
-    Rescue {
-        /// The account's username.
-        username: String,
-        /// The node's configuration file (default: /etc/holdfast/node.toml, or that of a container's single node).
-        #[arg(long, value_name = "FILE")]
-        config: Option<PathBuf>,
     },
 }
 

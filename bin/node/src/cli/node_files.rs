@@ -8,6 +8,7 @@ use std::{
 
 use engine::{
     config::{ClusterNode, Config, METRICS_TOKEN_FILE, TlsClient},
+    datadir::old_data,
     durable_fs::{self, Access},
     seal::{SEAL_KEY_FILE, key_path},
 };
@@ -131,6 +132,11 @@ pub(crate) fn free_name(path: &Path) -> PathBuf {
 
 /// Renames a directory to a free name beside it, and returns that.
 pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf, NodeError> {
+    // An operator has put this directory back, and the reason for its deletion has ended.
+    let marker = old_data::marker_path(dir);
+    if marker.exists() {
+        durable_fs::remove_file(&marker)?;
+    }
     let kept = free_name(dir);
     rename(dir, &kept).map_err(NodeError::io("rename", dir))?;
     Ok(kept)

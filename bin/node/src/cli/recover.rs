@@ -68,10 +68,10 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let loss_notice =
         |is_lossy| restore::loss_notice(&config.node.data_dir, is_lossy, args.accept_lossy_load);
     print(&loss_notice(survey.is_lossy)?)?;
-    print(&restore::retention_notice(&survey.state, args.no_retention))?;
-    if args.no_retention {
-        survey.state = survey.state.without_retention();
-    }
+    print(&restore::retention_notice(&survey.state, args.content.no_retention))?;
+    let (state, ended) = args.content.apply(survey.state);
+    survey.state = state;
+    print(&ended)?;
     confirm(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::ensure_empty_dir(layout.dir())?;
     let created = create_cluster(&survey, &config, &layout).and_then(|contents| {

@@ -51,6 +51,8 @@ use crate::{
 
 /// The flags that decide what a restore keeps.
 #[derive(clap::Args, Clone, Debug, Default)]
+// The derived group of a struct with a flattened field is empty.
+#[group(args = ["seal_key", "forget_sealed", "accept_lossy_load"])]
 pub(crate) struct RestoreOptions {
     /// The old cluster's seal.key, which opens the secrets in the backup.
     #[arg(long, value_name = "FILE")]
@@ -62,16 +64,50 @@ pub(crate) struct RestoreOptions {
     /// Go on although this version drops data when it loads the state. The new cluster lacks that data.
     #[arg(long)]
     pub(crate) accept_lossy_load: bool,
-    /// Revoke all invites, because some may have been revoked or used up since the backup.
-    #[arg(long)]
-    pub(crate) drop_invites: bool,
-    /// Hold all scheduled messages until their authors confirm them, because some may have been cancelled since the
-    /// backup.
-    #[arg(long)]
-    pub(crate) hold_scheduled: bool,
+    #[command(flatten)]
+    pub(crate) content: ContentOptions,
+}
+
+/// The flags that `restore` and `recover` share.
+#[derive(clap::Args, Clone, Copy, Debug, Default)]
+pub(crate) struct ContentOptions {
+    /// Revoke all invites, because some may have been revoked or used up since. That is the default; pass
+    /// --drop-invites=false for a planned move.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) drop_invites: Option<bool>,
+    /// Hold all scheduled messages until their authors confirm them, because some may have been cancelled since. That
+    /// is the default; pass --hold-scheduled=false for a planned move.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) hold_scheduled: Option<bool>,
     /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
     #[arg(long)]
     pub(crate) no_retention: bool,
+}
+
+impl ContentOptions {
+    /// Returns the state of the new cluster, and the paragraphs on the invites and scheduled messages that it ends.
+    pub(crate) fn apply(self, mut state: State) -> (State, String) {
+        let mut notices = String::new();
+        if self.drop_invites.unwrap_or(true) {
+            if let count @ 1.. = state.open_invites(None, host_us()).len() {
+                notices += &format!(
+                    "All invites ({count}) are revoked, because some may have been revoked or used up since. Create new \
+                     ones with `chatctl admin invite`.\n\n"
+                );
+            }
+            state = state.without_invites();
+        }
+        if self.hold_scheduled.unwrap_or(true) {
+            if let count @ 1.. = state.pending_messages().len() {
+                notices += &format!(
+                    "All scheduled messages ({count}) are held until their authors confirm them, because some may have \
+                     been cancelled or posted since.\n\n"
+                );
+            }
+            state = state.with_scheduled_held();
+        }
+        (if self.no_retention { state.without_retention() } else { state }, notices)
+    }
 }
 
 /// A cluster that was created from a backup.
@@ -134,11 +170,9 @@ pub(crate) fn create(args: &RestoreArgs) -> Result<Outcome, NodeError> {
     init::check_plan(&plan)?;
     let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
     let factors = second_factor::restore_notice(state.second_factor_count(), !forgets_sealed);
-    let retention = retention_notice(&state, options.no_retention);
+    let retention = retention_notice(&state, options.content.no_retention);
     let state = if forgets_sealed { state.without_sealed() } else { state };
-    let state = if options.hold_scheduled { state.with_scheduled_held() } else { state };
-    let state = if options.drop_invites { state.without_invites() } else { state };
-    let state = if options.no_retention { state.without_retention() } else { state };
+    let (state, ended) = options.content.apply(state);
 
     let work = WorkDir::open(&args.dir)?;
     let contents = write_pieces(source, state, &work.path(), &retention)?;
@@ -147,7 +181,7 @@ pub(crate) fn create(args: &RestoreArgs) -> Result<Outcome, NodeError> {
     let start = args.containers.write(&layout, &plan)?;
     work.finish()?;
     let (level, access) = (level_notice(contents.level, false), restored_access::notice(&contents));
-    let notices = format!("{loss}{retention}{level}{notices}{factors}{access}");
+    let notices = format!("{loss}{retention}{level}{notices}{factors}{ended}{access}");
     Ok(Outcome { plan, head: contents.head, notices, start })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chat::{InviteView, bots::incoming::HookView, limits::SECOND_US};
-use engine::{backup::contents::Contents, clock::host_us, program_name::PROGRAM};
+use engine::{backup::contents::Contents, clock::host_us};
 
 use crate::certs::format_time;
 
@@ -20,7 +20,7 @@ pub(crate) fn notice(contents: &Contents) -> String {
     if !invites.is_empty() {
         text.push_str(&format!(
             "These invites are valid again, even if they have since been revoked or used. Revoke one with \
-             `chatctl admin invite --revoke ID`, or all with `{PROGRAM} restore --drop-invites`:\n{invites}\n"
+             `chatctl admin invite --revoke ID`:\n{invites}\n"
         ));
     }
     text.push_str(&scheduled_notice(&contents.scheduled));
@@ -51,7 +51,7 @@ fn scheduled_notice(pending: &[(u64, String)]) -> String {
     };
     format!(
         "These scheduled messages are pending again, even if they have since been changed or cancelled. Those that \
-         are overdue at the first start are held for their authors. Hold all with `{PROGRAM} restore --hold-scheduled`:\n{}\n",
+         are overdue at the first start are held for their authors:\n{}\n",
         authors.into_iter().map(line).collect::<String>()
     )
 }

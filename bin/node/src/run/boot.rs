@@ -18,7 +18,7 @@ use replicated_log::{
     Launch,
     backup::{self, Seed},
     setup::{Setup, Tuning, timing},
-    threads::Deployment,
+    threads::{Deployment, boot_record},
 };
 use replication::{Limits, Member, quic::TlsOptions};
 use rustix::{
@@ -93,17 +93,21 @@ fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         restored_level: 0,
         timing: timing(config.timing.heartbeat_ms, config.timing.election_ms),
         limits: Limits::default(),
-        log: wal::Options {
-            segment_bytes: storage.segment_bytes,
-            spare_segments: size(storage.spare_segments),
-            ..wal::Options::default()
-        },
+        log: log_options(config),
         checkpoint_bytes: storage.checkpoint_bytes,
         check_memory: storage.verify_checkpoints.then(|| Arc::new(NodeMemory) as _),
         fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
         preferred_survivor: cluster.preferred_survivor,
         tuning: Tuning { checkpoint_interval: Some(CHECKPOINT_INTERVAL), ..Tuning::default() },
     })
+}
+
+pub(crate) fn log_options(Config { storage, .. }: &Config) -> wal::Options {
+    wal::Options {
+        segment_bytes: storage.segment_bytes,
+        spare_segments: size(storage.spare_segments),
+        ..wal::Options::default()
+    }
 }
 
 /// The addresses in `node.toml`. A proxy's URL is left out, because it is used in place of the stored one.
@@ -138,6 +142,7 @@ pub(super) fn deployment(config: &Config) -> Result<Deployment, NodeError> {
     let others = config.cluster.nodes.iter().filter(|node| node.id != config.node.id);
     Ok(Deployment {
         data_dir: config.node.data_dir.clone(),
+        runtime_dir: boot_record::default_directory(),
         listen: config.listen.peer,
         tls: read_tls(config)?,
         reserve_bytes: config.storage.reserve_bytes,

@@ -9,7 +9,12 @@ use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
 
 use election::NodeId;
 use engine::{
-    config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics, site::site,
+    config::Config,
+    durable_fs,
+    durable_fs::Access,
+    genesis::{ClusterId, Genesis},
+    metrics::Metrics,
+    site::site,
 };
 use replication::{Lane, LinkEvent, codec::Packet, quic::Event};
 use tokio::{
@@ -110,7 +115,7 @@ async fn request_genesis(
                         Event::Link { peer, event: LinkEvent::Lost | LinkEvent::SteppedDown } => {
                             up.remove(&peer);
                         }
-                        Event::Genesis { from, bytes } => match check(config, certificate, &bytes) {
+                        Event::Genesis { from, bytes } => match adopt_genesis(config, certificate.cluster, &bytes) {
                             Ok(genesis) => return Ok(Some(genesis)),
                             Err(problem) => {
                                 tracing::warn!(peer = %from.node, problem, "rejected a peer's genesis");
@@ -140,9 +145,13 @@ async fn request_genesis(
 }
 
 /// Validates a peer's genesis and converts it to this node's.
-fn check(config: &Config, certificate: &NodeCertificate, bytes: &[u8]) -> Result<Genesis, String> {
+pub(crate) fn adopt_genesis(
+    config: &Config,
+    cluster: ClusterId,
+    bytes: &[u8],
+) -> Result<Genesis, String> {
     let genesis = Genesis::decode(bytes).map_err(|error| error.to_string())?;
-    if genesis.cluster != certificate.cluster {
+    if genesis.cluster != cluster {
         return Err(format!("it belongs to cluster {}", genesis.cluster));
     }
     if genesis.cluster_name != config.cluster.name {
@@ -174,7 +183,7 @@ fn is_empty(data_dir: &Path) -> Result<bool, NodeError> {
 #[cfg(test)]
 mod tests {
     use election::NodeId;
-    use engine::{config::HostPort, genesis::ClusterId};
+    use engine::config::HostPort;
 
     use super::*;
     use crate::cli::{
@@ -202,10 +211,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (config, genesis) = joiner(dir.path());
         let certificate = certs::check_node_certificate(&config, None).unwrap();
-        let accepted = check(&config, &certificate, &genesis.encode()).unwrap();
+        let accepted = adopt_genesis(&config, certificate.cluster, &genesis.encode()).unwrap();
         assert_eq!(accepted, Genesis { node: NodeId(3), joined: true, ..genesis.clone() });
         assert!(!genesis.joined, "this one was there from the beginning");
-        let actual = check(&config, &certificate, &accepted.encode()).unwrap();
+        let actual = adopt_genesis(&config, certificate.cluster, &accepted.encode()).unwrap();
         assert!(actual.joined, "regardless of which peer sent it");
         assert_eq!(
             Genesis::decode(&accepted.encode()).unwrap(),
@@ -215,12 +224,12 @@ mod tests {
         assert_eq!(accepted.config(), genesis.config(), "joining does not make it a voter");
 
         let foreign = Genesis { cluster: ClusterId(7), ..genesis.clone() };
-        let problem = check(&config, &certificate, &foreign.encode()).unwrap_err();
+        let problem = adopt_genesis(&config, certificate.cluster, &foreign.encode()).unwrap_err();
         assert!(problem.starts_with("it belongs to cluster 0000"), "{problem}");
         let renamed = Genesis { cluster_name: "other".to_owned(), ..genesis.clone() };
-        check(&config, &certificate, &renamed.encode()).unwrap_err();
+        adopt_genesis(&config, certificate.cluster, &renamed.encode()).unwrap_err();
         let bytes = genesis.encode();
-        check(&config, &certificate, &bytes[..bytes.len() - 1]).unwrap_err();
+        adopt_genesis(&config, certificate.cluster, &bytes[..bytes.len() - 1]).unwrap_err();
     }
 
     /// A log without a genesis is corruption, not a new node.

@@ -38,7 +38,10 @@ impl<H: Host> Node<H> {
     fn removal_reason(&self, next: &ClusterConfig, node: u64) -> &'static str {
         // A follower that receives several changes at once may see the node as a learner again.
         let mut others = next.known.iter().chain(&next.learners);
-        if !others.any(|member| member.node.0 == node && member.store.is_some()) {
+        let had =
+            self.view.config.voters.iter().find(|it| it.node.0 == node).and_then(|it| it.store);
+        let keeps = |store| had.is_none_or(|had| had == store);
+        if !others.any(|member| member.node.0 == node && member.store.is_some_and(keeps)) {
             return "an operator removed or replaced it";
         }
         match self.replica.status().removal.filter(|_| self.view.role == Role::Leader) {

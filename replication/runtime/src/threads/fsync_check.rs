@@ -7,7 +7,7 @@ use std::{
     fs::{self, OpenOptions},
     io,
     os::unix::fs::FileExt,
-    path::Path,
+    path::{self, Path},
     time::{Duration, Instant},
 };
 
@@ -38,6 +38,13 @@ pub(super) fn check(data_dir: &Path) {
         // The probe can fail on a full disk, for example. Opening the log will report the cause.
         Err(error) => tracing::debug!(%error, "cannot measure fsync latency"),
     }
+}
+
+/// Whether this directory is in memory, or would be if it were created.
+#[must_use]
+pub fn is_in_memory(dir: &Path) -> bool {
+    let dir = path::absolute(dir).unwrap_or_default();
+    matches!(dir.ancestors().find_map(file_system), Some(TMPFS | RAMFS))
 }
 
 /// The warning for this file system and fsync latency, if any.

@@ -6,6 +6,9 @@ use tokio::{process::Command, time::timeout};
 
 use super::{Cluster, NodeProcess, Programs, WAIT_TIMEOUT, eventually, free_ports};
 
+/// The temporary directory may be in memory.
+const ALLOW_TMPFS: &str = "--allow-data-loss";
+
 impl Cluster {
     /// Starts `count` nodes, each of which invites the next. Their configuration is not edited.
     ///
@@ -28,7 +31,8 @@ impl Cluster {
             cluster.nodes.push(NodeProcess { client, ..NodeProcess::default() });
             fs::create_dir_all(&dir).expect("a directory for the node");
             if id == 1 {
-                let setup = [&["setup", &peer, "--name", "team"], flags, &["--dir"]].concat();
+                let setup =
+                    [&["setup", &peer, "--name", "team", ALLOW_TMPFS], flags, &["--dir"]].concat();
                 cluster.spawn_command(id, &setup, &dir, Stdio::null());
                 eventually("`setup` has created the node", async || dir.join("node.toml").exists())
                     .await;
@@ -54,7 +58,7 @@ impl Cluster {
             .spawn()
             .expect("`invite` starts");
         let token = invite.stdout.take().and_then(|pipe| pipe.try_into().ok()).expect("a pipe");
-        self.spawn_command(id, &["join", "--dir"], &self.node_dir(id), token);
+        self.spawn_command(id, &["join", ALLOW_TMPFS, "--dir"], &self.node_dir(id), token);
         let output = timeout(WAIT_TIMEOUT, invite.wait_with_output()).await;
         assert!(matches!(&output, Ok(Ok(output)) if output.status.success()), "{output:?}");
     }

@@ -38,6 +38,19 @@ impl Cluster {
         Self::create(programs, count, &["restore", backup, "--forget-sealed"])
     }
 
+    /// Restores one node as for a planned move, which keeps invites and pending scheduled messages.
+    ///
+    /// # Panics
+    /// When the command fails.
+    #[must_use]
+    pub fn restore_unchanged(programs: Programs, backup: &Path, key: Option<&Path>) -> Self {
+        let [backup, key] = [Some(backup), key].map(|path| path.and_then(Path::to_str));
+        let mut command = vec!["restore", "--drop-invites=false", "--hold-scheduled=false"];
+        command
+            .extend(backup.into_iter().chain(key.into_iter().flat_map(|key| ["--seal-key", key])));
+        Self::create(programs, 1, &command)
+    }
+
     /// Runs `node recover` on the stopped node 1. Returns the new, unstarted cluster and the command's output.
     ///
     /// # Panics

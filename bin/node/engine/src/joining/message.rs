@@ -47,10 +47,14 @@ pub struct NodeFiles {
     pub cluster: u128,
     /// The files that all nodes share, by name.
     pub shared: BTreeMap<String, Contents>,
+    /// The inviting node's genesis. Up to release 0.8.0 there is none, and the new node requests it from its peers.
+    #[serde(default)]
+    pub genesis: Option<Contents>,
 }
 
-/// The response to every request.
-pub type Response = Result<(), Failure>;
+/// The response to every request. From feature level 19, that to [`Request::Check`] has the id of the store that the
+/// host will create.
+pub type Response = Result<Option<u128>, Failure>;
 
 /// An error that both commands show.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]

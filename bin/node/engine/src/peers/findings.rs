@@ -73,6 +73,8 @@ codes! {
     LevelHeld "level_held" Notice "level";
     AddressChanged "address_changed" Warning "address";
     HistoryForked "history_forked" Serious "history";
+    ForkUnsalvaged "fork_unsalvaged" Warning "old-data";
+    OldDataKept "old_data_kept" Notice "old-data";
     DiskLost "disk_lost" Serious "nodes";
     DiskLow "disk_low" Serious "disk";
     DiskFull "disk_full" Serious "disk";
@@ -90,7 +92,6 @@ codes! {
     ClocksDiffer "clocks_differ" Serious "clock";
     ClockUntrusted "clock_untrusted" Warning "clock";
     TimestampsFrozen "timestamps_frozen" Notice "times";
-    RetentionPaused "retention_paused" Serious "expiry";
     RetentionUnconfirmed "retention_unconfirmed" Warning "expiry";
     RetentionOverdue "retention_overdue" Warning "expiry";
     ConfigDrift "config_drift" Warning "config";

@@ -8,5 +8,6 @@ mod level_hold;
 pub(super) mod membership;
 mod moving;
 mod offsite;
+mod old_data;
 mod time;
 pub mod verify;

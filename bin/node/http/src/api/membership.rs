@@ -43,10 +43,11 @@ super::table! {
     /// Re-admit a node that lost its disk, with the same id and addresses.
     ///
     /// The node's old data no longer counts, and it rejoins as a learner. If the node already has a different disk id
-    /// from the one in the request, nothing changes.
+    /// from the one in the request, nothing changes. With `new_disk`, that is refused with `already_member`, unless the
+    /// node has the new disk.
     post "/v1/admin/cluster/nodes/{node}/replace" => replace {
         tag = "admin",
-        request_body = Replace,
+        request_body = ReplaceDisk,
         params(("node" = schema::NodeNumber, Path, description = "The node id")),
         responses((status = 200, description = "The node rejoins as a learner", body = ClusterChanged)),
     }
@@ -123,6 +124,14 @@ super::table! {
         responses((status = 200, description = "The node trusts its clock", body = TimeConfirmed)),
     }
 
+    /// End the receiving node's wait for its peers after a reboot.
+    ///
+    /// Only `holdfast continue-alone` on the node's own host can call this.
+    post "/v1/admin/cluster/continue-alone" => continue_alone {
+        tag = "admin",
+        responses((status = 200, description = "The node does not wait", body = WaitEnded)),
+    }
+
     /// Keep the feature level from rising, so that an upgrade can be undone.
     post "/v1/admin/cluster/hold-level" => hold_level {
         tag = "admin",
@@ -156,7 +165,7 @@ async fn add(
     }
     let member = Member {
         node: NodeId(params.node),
-        store: None,
+        store: params.new_disk.as_deref().map(parse_new_disk_id).transpose()?,
         peer: parse_peer(&params.peer)?,
         client: parse_client(&params.client)?,
     };
@@ -205,10 +214,11 @@ async fn replace(
     operator: Operator,
     _: Key,
     Segment(node): Segment,
-    Body(params): Body<Replace>,
+    Body(params): Body<ReplaceDisk>,
 ) -> Result<Json<ClusterChanged>, ApiError> {
     let lost = params.disk.as_deref().map(parse_disk_id).transpose()?;
-    changed(call.change_cluster(operator, Change::Replace(parse_node_id(&node)?, lost)).await?)
+    let new = params.new_disk.as_deref().map(parse_new_disk_id).transpose()?;
+    changed(call.replace_disk(operator, parse_node_id(&node)?, lost, new).await?)
 }
 
 async fn transfer(
@@ -265,17 +275,25 @@ async fn confirm_time(
     Ok(Json(TimeConfirmed { node: node.0, confirmed, time: rfc3339(time_us) }))
 }
 
+async fn continue_alone(
+    call: RequestContext,
+    operator: Operator,
+    _: Key,
+) -> Result<Json<WaitEnded>, ApiError> {
+    Ok(Json(WaitEnded { was_waiting: call.continue_alone(operator).await? }))
+}
+
 async fn hold_level(call: RequestContext, caller: Caller, _: Key) -> Result<StatusCode, ApiError> {
-    call.hold_level(caller, true).await?;
+    call.hold_level(Operator::Account(caller), true).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn release_level(
     call: RequestContext,
-    caller: Caller,
+    operator: Operator,
     _: Key,
 ) -> Result<StatusCode, ApiError> {
-    call.hold_level(caller, false).await?;
+    call.hold_level(operator, false).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -356,6 +374,12 @@ fn parse_disk_id(text: &str) -> Result<StoreId, ApiError> {
     parsed.map(StoreId).ok_or_else(malformed)
 }
 
+/// Zeros stand for no disk, and the highest id marks a change of addresses.
+fn parse_new_disk_id(text: &str) -> Result<StoreId, ApiError> {
+    let store = Some(parse_disk_id(text)?).filter(|it| !matches!(it.0, 0 | u128::MAX));
+    store.ok_or_else(|| ApiError::malformed("new_disk must be a random disk id"))
+}
+
 fn parse_node_id(text: &str) -> Result<NodeId, ApiError> {
     let node = parse_id(text).filter(|node| (1..=NODE_ID_MAX).contains(node));
     let malformed =
@@ -377,6 +401,23 @@ pub(crate) struct AddNode {
     /// The URL for clients.
     #[cfg_attr(test, schema(example = "https://chat6.example.org:7411"))]
     pub(crate) client: String,
+    /// The id of the only disk to admit, which needs feature level 19. Default: the first disk that connects.
+    #[cfg_attr(test, schema(value_type = Option<schema::DiskId>))]
+    pub(crate) new_disk: Option<String>,
+}
+
+/// The request body of `POST /v1/admin/cluster/nodes/{node}/replace`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ReplaceDisk {
+    /// The id of the lost disk as shown in the cluster status, or 32 zeros if the node has none. Default: the node's
+    /// current disk id.
+    #[cfg_attr(test, schema(value_type = Option<schema::DiskId>))]
+    pub(crate) disk: Option<String>,
+    /// The id of the only disk to admit, which needs feature level 19. Default: the first disk that connects.
+    #[cfg_attr(test, schema(value_type = Option<schema::DiskId>))]
+    pub(crate) new_disk: Option<String>,
 }
 
 /// The request body of `POST /v1/admin/cluster/nodes/{node}/address`. An address that is left out stays as it is.
@@ -392,7 +433,7 @@ pub(crate) struct SetAddress {
     pub(crate) client: Option<String>,
 }
 
-/// The disk that is given up when a node is replaced or removed.
+/// The disk that is given up when a node is removed.
 #[derive(Default, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -400,6 +441,14 @@ pub(crate) struct Replace {
     /// Its id as shown in the cluster status, or 32 zeros if the node has none. Default: the node's current disk id.
     #[cfg_attr(test, schema(value_type = Option<schema::DiskId>))]
     pub(crate) disk: Option<String>,
+}
+
+/// The response of `POST /v1/admin/cluster/continue-alone`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct WaitEnded {
+    /// Whether the node was waiting. Otherwise nothing has changed.
+    was_waiting: bool,
 }
 
 /// The request body of `POST /v1/admin/cluster/transfer`.

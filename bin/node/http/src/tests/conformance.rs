@@ -230,7 +230,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "node" => json!(2),
         "peer" => json!("b.example.org:7410"),
         "client" => json!("https://b.example.org:7411"),
-        "disk" | "id" | "keep" | "time" | "setting" => json!(null),
+        "disk" | "new_disk" | "id" | "keep" | "time" | "setting" => json!(null),
         "erase_messages" | "private" | "thread_only" => json!(false),
         "account_password" | "invite" | "reply_to" | "after_request" => json!(null),
         "title" | "topic" | "job_title" | "time_zone" | "call_url" => json!(""),

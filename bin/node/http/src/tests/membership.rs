@@ -11,7 +11,7 @@ const NODES: &str = "/v1/admin/cluster/nodes";
 type Case = (Method, &'static str, Option<&'static str>, (u16, &'static str));
 
 /// Operator requests and the responses of a single-node cluster.
-const CASES: [Case; 20] = [
+const CASES: [Case; 22] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:7410","client":"https://b:7411"}"#), (201, "")),
     // The node is already a member with these addresses.
     (
@@ -47,6 +47,18 @@ const CASES: [Case; 20] = [
     (Method::POST, "/1/replace", Some("{}"), (409, "last_voter")),
     (Method::POST, "/9/replace", Some(r#"{"disk":null}"#), (404, "not_member")),
     (Method::POST, "/1/replace", Some(r#"{"disk":"7"}"#), (400, "malformed")),
+    (
+        Method::POST,
+        "/1/replace",
+        Some(r#"{"new_disk":"00000000000000000000000000000000"}"#),
+        (400, "malformed"),
+    ),
+    (
+        Method::POST,
+        "/1/replace",
+        Some(r#"{"new_disk":"ffffffffffffffffffffffffffffffff"}"#),
+        (400, "malformed"),
+    ),
     (Method::POST, "/1/address", Some("{}"), (400, "malformed")),
     (Method::POST, "/1/address", Some(r#"{"peer":""}"#), (400, "malformed")),
     (Method::POST, "/9/drain", None, (404, "not_member")),

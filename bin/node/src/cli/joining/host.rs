@@ -19,6 +19,7 @@ use engine::{
     program_name::PROGRAM,
     seal::SEAL_KEY_FILE,
 };
+use replicated_log::threads::is_in_memory;
 
 use crate::{
     NodeError,
@@ -49,6 +50,14 @@ pub(crate) struct Host {
     /// service, in /etc/holdfast, /var/lib/holdfast and /var/backups/holdfast).
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
+}
+
+/// The flag of the commands that create a data directory.
+#[derive(Args, Clone, Copy, Debug)]
+pub(super) struct Durability {
+    /// Accept a data directory in memory (tmpfs), which loses all its data at the next reboot.
+    #[arg(long)]
+    allow_data_loss: bool,
 }
 
 /// The exclusive right to create this host's node.
@@ -94,11 +103,16 @@ impl Host {
     }
 
     /// Returns the node for a command that only sends it requests. In a container, that needs neither root nor `--dir`.
-    pub(crate) fn running_node(&self) -> Result<Option<Config>, NodeError> {
+    pub(crate) fn running_node(&self) -> Result<Config, NodeError> {
         let has_keys = |file: &PathBuf| File::open(file.with_file_name(SEAL_KEY_FILE)).is_ok();
         match default_config().ok().filter(|file| self.dir.is_none() && has_keys(file)) {
-            Some(file) => Ok(Some(Config::read(&file)?)),
-            None => self.node(),
+            Some(file) => Ok(Config::read(&file)?),
+            None => self.node()?.ok_or_else(|| {
+                let etc = self.etc().display();
+                NodeError::Usage(format!(
+                    "{etc} has no node: run this command on a host of the cluster"
+                ))
+            }),
         }
     }
 
@@ -233,6 +247,20 @@ impl Host {
     /// Spells the commands for this place.
     pub(crate) fn site(&self) -> Site {
         Site::new(PROGRAM.as_str(), self.etc())
+    }
+}
+
+impl Durability {
+    /// Refuses a new data directory that would be in memory.
+    pub(super) fn check(self, data_dir: &Path) -> Result<(), NodeError> {
+        if self.allow_data_loss || !is_in_memory(data_dir) {
+            return Ok(());
+        }
+        Err(NodeError::Usage(format!(
+            "{} is in memory (tmpfs), so a reboot would lose all messages in it: choose a directory on a disk, or add \
+             --allow-data-loss for a trial; nothing was changed",
+            data_dir.display()
+        )))
     }
 }
 

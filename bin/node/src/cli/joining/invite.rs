@@ -108,8 +108,10 @@ async fn settled_status(args: &InviteArgs, node: &LocalNode<'_>) -> Result<Statu
     let deadline = Instant::now() + STOP_TIMEOUT;
     loop {
         let status = node.status().await?;
-        let is_running = |member: &Member| member.reachable || status.joiners.contains(&member.id);
-        let may_change = args.replace && status.member_at(&args.at).is_some_and(is_running);
+        let may_change = status.member_at(&args.at).is_some_and(|member| {
+            (args.replace || member.is_unfinished(status.level))
+                && (member.reachable || status.joiners.contains(&member.id))
+        });
         if !may_change || Instant::now() >= deadline {
             return Ok(status);
         }
@@ -121,6 +123,7 @@ async fn settled_status(args: &InviteArgs, node: &LocalNode<'_>) -> Result<Statu
 fn lost_member(args: &InviteArgs, status: &Status) -> Result<Option<Member>, NodeError> {
     let refuse = |problem: String| Err(NodeError::Usage(format!("{problem}; nothing was changed")));
     let at = &args.at;
+    let may_replace = |member: &Member| args.replace || member.is_unfinished(status.level);
     match status.member_at(at) {
         None if args.replace => {
             let mut absent =
@@ -142,12 +145,15 @@ fn lost_member(args: &InviteArgs, status: &Status) -> Result<Option<Member>, Nod
             "node {} at {at} is running: if its data must be replaced, stop it first",
             member.id
         )),
-        // The first host that asks for the id gets it, with or without the token.
-        Some(member) if args.replace && status.joiners.contains(&member.id) => refuse(format!(
-            "a node with id {} is waiting to be admitted, and would take the place of the invited one. It runs at \
+        // Its links would compete with the invited node's. Below feature level 19, it would even be admitted.
+        Some(member) if may_replace(member) && status.joiners.contains(&member.id) => {
+            refuse(format!(
+                "a node with id {} is waiting to be admitted, and is in the way of the invited one. It runs at \
              {at}, or on a former host of that node: stop it, and repeat this command",
-            member.id
-        )),
+                member.id
+            ))
+        }
+        Some(member) if member.is_unfinished(status.level) => Ok(Some(member.clone())),
         Some(member) if member.reachable || member.disk.is_none() => Ok(None),
         Some(member) if !args.replace => refuse(format!(
             "node {} at {at} is a member, but is not running with its data: start it, or add --replace if that is lost",
@@ -189,7 +195,7 @@ impl Invitation<'_> {
     }
 
     fn announce(&self, token: &Token) -> Result<(), NodeError> {
-        if let Some(Member { id, .. }) = &self.lost {
+        if let Some(Member { id, disk: Some(_), .. }) = &self.lost {
             note(&format!(
                 "When the token is used, the cluster gives up the present data of node {id}."
             ));
@@ -245,15 +251,18 @@ impl Invitation<'_> {
                 Some(Err(failure)) => {
                     Err(channel::remote_error(&format!("{} cannot join", self.args.at), &failure))
                 }
-                response => Ok(response.is_some()),
+                response => Ok(response.and_then(Result::ok)),
             },
             Err(error) => {
                 channel::call(connection, &Request::Abort(channel::failure(&error))).await;
                 Err(error)
             }
         };
-        Ok(send(self.requirements(endpoint).await.map(Request::Check)).await?
-            && send(self.admit().await.map(Request::Install)).await?)
+        let Some(store) = send(self.requirements(endpoint).await.map(Request::Check)).await? else {
+            return Ok(false);
+        };
+        let disk = store.map(|store| format!("{store:032x}"));
+        Ok(send(self.admit(disk.as_deref()).await.map(Request::Install)).await?.is_some())
     }
 
     async fn requirements(&self, endpoint: &Endpoint) -> Result<Requirements, NodeError> {
@@ -275,24 +284,29 @@ impl Invitation<'_> {
         })
     }
 
-    /// Makes the host a learner, and returns its files.
-    async fn admit(&self) -> Result<NodeFiles, NodeError> {
+    /// Makes the host a learner, and returns its files. Without `disk`, the first that connects is admitted.
+    async fn admit(&self, disk: Option<&str>) -> Result<NodeFiles, NodeError> {
         let (status, node) = loop {
             // Up to an hour has passed since the first check.
             let status = settled_status(self.args, &self.node).await?;
-            if let Some(member) = lost_member(self.args, &status)? {
-                if !self.is_lost(&member) {
+            let node = self.new_node(&status);
+            let is_admitted = match (lost_member(self.args, &status)?, status.member_at(&node.peer))
+            {
+                (Some(lost), _) if self.is_lost(&lost) || lost.is_unfinished(status.level) => {
+                    self.node.replace(&lost, disk).await?
+                }
+                (None, None) => self.node.add(&node, disk).await?,
+                (None, Some(_)) if disk.is_none() => true,
+                (Some(_), _) | (None, Some(_)) => {
                     return Err(NodeError::Usage(format!(
                         "node {} at {} has another disk than when `invite` began: check `chatctl cluster status`; \
                          nothing was changed",
-                        member.id, self.args.at
+                        node.id, self.args.at
                     )));
                 }
-                self.node.replace(&member).await?;
-            }
-            let node = self.new_node(&status);
-            // Another invitation may take the id first. The next status then shows that node.
-            if status.member_at(&node.peer).is_some() || self.node.add(&node).await? {
+            };
+            // Another invitation may come first. The next status then shows its node.
+            if is_admitted {
                 break (status, node);
             }
             sleep(POLL_INTERVAL).await;

@@ -8,13 +8,14 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use chat::limits::LEVEL_19;
 use clap::Args;
-use election::NodeId;
+use election::{NodeId, StoreId};
 use engine::{
     config::Config,
     durable_fs::{self, Access},
     feature_level,
-    genesis::token_hash,
+    genesis::{random_u128, token_hash},
     joining::{
         message::{self, NodeFiles, Request, Requirements, Response},
         token::{self, Token, TokenError},
@@ -27,7 +28,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{
     channel,
-    host::{Host, check_client_port},
+    host::{Durability, Host, check_client_port},
     new_node, readmit,
 };
 use crate::{
@@ -51,16 +52,18 @@ const USED_TOKEN: &str = "used-token";
     --dir, the node runs in the foreground. Without a token, it starts the node that the host has. After an \
     interruption, repeat `invite` and `join`.\n\n\
     If the host has a stopped node of the cluster, a new token readmits it: its data directory is renamed, and it copies \
-    the data again.\n\n\
+    the data again. The node deletes the old directory one erasure deadline after it votes.\n\n\
     Examples:\n  sudo {PROGRAM} join\n  {PROGRAM} join --dir team\n\nExit codes: 0 success, 1 failure, 2 invalid token or an \
     unsuitable host, 3 the cluster is unreachable."))]
 pub(crate) struct JoinArgs {
     #[command(flatten)]
     host: Host,
+    #[command(flatten)]
+    durability: Durability,
 }
 
 /// Runs the command.
-pub(crate) fn command(JoinArgs { host }: &JoinArgs) -> Result<(), NodeError> {
+pub(crate) fn command(JoinArgs { host, durability }: &JoinArgs) -> Result<(), NodeError> {
     let existing = host.node()?;
     let token = read_token(existing.is_some())?;
     if let Some(config) = &existing {
@@ -87,6 +90,7 @@ pub(crate) fn command(JoinArgs { host }: &JoinArgs) -> Result<(), NodeError> {
             "no token was entered: run `{PROGRAM} invite HOST` on a host of the cluster"
         ))
     })?;
+    durability.check(&existing.map_or_else(|| host.state().join("data"), |it| it.node.data_dir))?;
     note(&format!("Waiting for the cluster to call {}.", token.address));
     channel::block_on(receive(&token, host, CALL_TIMEOUT))?;
     let config = Config::read(&host.etc().join("node.toml"))?;
@@ -151,13 +155,17 @@ fn was_used(token: &Token, host: &Host) -> bool {
     fs::read(host.etc().join(USED_TOKEN)).is_ok_and(|hash| hash == token_hash(&token.encode()))
 }
 
-fn install(files: &NodeFiles, token: &Token, host: &Host) -> Result<(), NodeError> {
+fn install(files: &NodeFiles, token: &Token, host: &Host, store: StoreId) -> Result<(), NodeError> {
     if let Some(existing) = host.node()? {
-        readmit::install(&existing, files, token, host)?;
+        readmit::install(&existing, files, token, host, store)?;
     } else {
         let staging = host.stage(None)?;
         let dir = staging.path();
         new_node::write(files, token, host, &dir)?;
+        let config = Config::read(&dir.join("node.toml"))?;
+        if let Some(genesis) = new_node::genesis(files, &config)? {
+            new_node::create_store(&config, &genesis, store)?;
+        }
         staging.install(&dir, None)?;
     }
     let hash = token_hash(&token.encode());
@@ -172,6 +180,7 @@ pub(super) async fn receive(
 ) -> Result<(), NodeError> {
     let listen = PlannedNode::public(NodeId(0), token.address.clone()).listen;
     let endpoint = channel::open(token, Some(SocketAddr::new(listen, token.address.port)))?;
+    let store = StoreId(random_u128());
     loop {
         let connection = match accept(&endpoint, token, call_timeout).await {
             Err(NodeError::NotReady(silence)) if host.node()?.is_some() => {
@@ -184,8 +193,12 @@ pub(super) async fn receive(
         {
             let request = message::decode(&bytes);
             let result = match &request {
-                Some(Request::Check(requirements)) => check(requirements, host, &endpoint).await,
-                Some(Request::Install(files)) => install(files, token, host),
+                Some(Request::Check(requirements)) => {
+                    // An `invite` of release 0.8.0 would not understand the id.
+                    let named = (requirements.level >= LEVEL_19).then_some(store.0);
+                    check(requirements, host, &endpoint).await.map(|()| named)
+                }
+                Some(Request::Install(files)) => install(files, token, host, store).map(|()| None),
                 Some(Request::Abort(failure)) => {
                     Err(channel::remote_error("`invite` has failed", failure))
                 }
@@ -197,7 +210,7 @@ pub(super) async fn receive(
             drop(send);
             if result.is_err() || matches!(request, Some(Request::Install(_))) {
                 drop(timeout(channel::CLOSE_TIMEOUT, connection.closed()).await);
-                return result;
+                return result.map(drop);
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chat::limits::SECOND_US;
+use chat::limits::{LEVEL_19, SECOND_US};
 use election::NodeId;
 use engine::{
     clock::host_us,
@@ -40,7 +40,7 @@ pub(super) struct Member {
     pub(super) id: u64,
     pub(super) part: String,
     pub(super) reachable: bool,
-    /// `None` for a learner that has never run.
+    /// `None` for a learner that takes the first disk that connects.
     pub(super) disk: Option<String>,
     /// `None` for a node that was removed while the status was made.
     peer: Option<String>,
@@ -63,6 +63,12 @@ impl Status {
 }
 
 impl Member {
+    /// Whether `invite` may give its place to another disk without `--replace`. From feature level 19, a `join` that
+    /// was interrupted leaves such a member, and no acknowledged write depends on a learner.
+    pub(super) fn is_unfinished(&self, level: u16) -> bool {
+        level >= LEVEL_19 && self.part == "learner" && !self.reachable
+    }
+
     pub(super) fn listed(&self) -> Option<ClusterNode> {
         let (peer, client) = (self.peer.as_ref()?.parse().ok()?, self.client.parse().ok()?);
         Some(ClusterNode { id: NodeId(self.id), peer, client, data_dir: None })
@@ -91,16 +97,37 @@ impl<'a> LocalNode<'a> {
     }
 
     /// Adds a learner. Returns false if another node has its id.
-    pub(super) async fn add(&self, node: &ClusterNode) -> Result<bool, NodeError> {
+    pub(super) async fn add(
+        &self,
+        node: &ClusterNode,
+        disk: Option<&str>,
+    ) -> Result<bool, NodeError> {
         let body = json!({"node": node.id.0, "peer": node.peer.to_string(), "client": node.client.to_string()});
-        Ok(self.call("POST", "/v1/admin/cluster/nodes", &body.to_string()).await?["error"]
-            .is_null())
+        self.admit("/v1/admin/cluster/nodes", body, disk).await
     }
 
-    /// Gives up a member's disk. A later disk of that member is not affected.
-    pub(super) async fn replace(&self, lost: &Member) -> Result<(), NodeError> {
+    /// Gives up a member's disk. A later disk of that member is not affected, and with `disk` that returns false.
+    pub(super) async fn replace(
+        &self,
+        lost: &Member,
+        disk: Option<&str>,
+    ) -> Result<bool, NodeError> {
         let path = format!("/v1/admin/cluster/nodes/{}/replace", lost.id);
-        self.call("POST", &path, &json!({"disk": lost.disk}).to_string()).await.map(drop)
+        let none = "0".repeat(32);
+        self.admit(&path, json!({"disk": lost.disk.as_ref().unwrap_or(&none)}), disk).await
+    }
+
+    /// With `disk`, the cluster admits no other.
+    async fn admit(
+        &self,
+        path: &str,
+        mut body: Value,
+        disk: Option<&str>,
+    ) -> Result<bool, NodeError> {
+        if let Some(disk) = disk {
+            body["new_disk"] = disk.into();
+        }
+        Ok(self.call("POST", path, &body.to_string()).await?["error"].is_null())
     }
 
     /// All of these requests are idempotent.

@@ -1,17 +1,19 @@
 //! A new node's files: derived from the inviting node's, and stored on the invited host.
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
 
+use election::StoreId;
 use engine::{
     config::{ClientUrl, ClusterNode, Config, HostPort},
     durable_fs::{self, Access},
-    genesis::ClusterId,
+    genesis::{ClusterId, Genesis},
     joining::{
         message::{Contents, FILES_BYTES_MAX, NodeFiles},
         token::Token,
     },
 };
 use toml::{Table, Value};
+use wal::{Identity, Io, Log, RealIo};
 
 use super::{channel, host::Host};
 use crate::{
@@ -20,8 +22,10 @@ use crate::{
     cli::{
         certs,
         init::PlannedNode,
+        install::LOG_LOCK,
         node_files::{self, set_key},
     },
+    run::{boot::log_options, join::adopt_genesis},
 };
 
 /// Refuses the public name as a node's address.
@@ -79,7 +83,14 @@ pub(super) fn derive(
     }
     let text = table.to_string();
     Config::parse(Path::new("the new host's node.toml"), &text)?;
-    Ok(NodeFiles { config: text, cluster: certs::read(&config.tls.cert)?.cluster.0, shared })
+    let data_dir = &config.node.data_dir;
+    let genesis = Genesis::load(data_dir)?.ok_or_else(|| NodeError::NoGenesis(data_dir.clone()))?;
+    Ok(NodeFiles {
+        config: text,
+        cluster: certs::read(&config.tls.cert)?.cluster.0,
+        shared,
+        genesis: Some(Contents(genesis.encode())),
+    })
 }
 
 /// Writes a node's directory into the empty `dir`, with a new key.
@@ -130,4 +141,28 @@ pub(super) fn write(
     );
     durable_fs::create_dir(&config.node.data_dir)?;
     Ok(durable_fs::create_file(&config.file, text.as_bytes(), Access::Public)?)
+}
+
+/// Returns the genesis for the node of `config`, if `invite` has sent one.
+pub(super) fn genesis(files: &NodeFiles, config: &Config) -> Result<Option<Genesis>, NodeError> {
+    let adopt = |bytes: &Contents| adopt_genesis(config, ClusterId(files.cluster), &bytes.0);
+    files.genesis.as_ref().map(adopt).transpose().map_err(|problem| {
+        NodeError::Usage(format!("the inviting node's genesis is invalid: {problem}"))
+    })
+}
+
+/// Creates the admitted store in the empty data directory of `config`.
+pub(super) fn create_store(
+    config: &Config,
+    genesis: &Genesis,
+    store: StoreId,
+) -> Result<(), NodeError> {
+    let dir = &config.node.data_dir;
+    // A log without a genesis would count as damaged.
+    durable_fs::replace_file(&Genesis::path(dir), &genesis.encode(), Access::Private)?;
+    let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).map_err(NodeError::io("open", dir))?);
+    let identity = Identity { cluster: genesis.cluster.0, node: genesis.node.0, store: store.0 };
+    Log::create(&io, identity, &log_options(config)).map_err(NodeError::Log)?;
+    // That file shows that a node has run, and a repeated `join` would then refuse to replace the directory.
+    Ok(durable_fs::remove_file(&dir.join(LOG_LOCK))?)
 }

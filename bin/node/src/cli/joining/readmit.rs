@@ -3,7 +3,7 @@
 //! The host keeps its own settings and files, and gets an empty data directory. A removed one also gets a new id.
 //!
 //! Invariants:
-//! - the old data directory is renamed, and never deleted;
+//! - the old data directory is only renamed and marked. The node deletes it later, when it votes again;
 //! - nothing changes before `invite` has admitted the host;
 //! - the id in `node.toml` changes only when the old data is out of the way.
 
@@ -13,9 +13,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use election::StoreId;
 use engine::{
     config::Config,
+    datadir::old_data,
     durable_fs::{self, Access},
+    genesis::{ClusterId, Genesis},
     joining::{message::NodeFiles, token::Token},
 };
 
@@ -58,18 +61,20 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Gives the node of `old` the id in `files`, and an empty data directory.
+/// Gives the node of `old` the id in `files`, and a new store.
 pub(super) fn install(
     old: &Config,
     files: &NodeFiles,
     token: &Token,
     host: &Host,
+    store: StoreId,
 ) -> Result<(), NodeError> {
     let staging = host.stage_readmission()?;
     new_node::write(files, token, host, &staging.path())?;
     let new = Config::read(&staging.path().join("node.toml"))?;
     let text = node_toml(old, &new)?;
     let (config, owner) = (Config::parse(&old.file, &text)?, Owner::of(host.state())?);
+    let genesis = new_node::genesis(files, &config)?;
     for file in node_files::shared(&config).into_iter().filter(|file| !file.path.exists()) {
         if let Some(contents) = files.shared.get(file.name) {
             owner.write(&file.path, &contents.0, Access::Private)?;
@@ -79,11 +84,14 @@ pub(super) fn install(
         owner.write(&config.tls.key, &node_files::read(&new.tls.key)?, Access::Private)?;
         owner.write(&config.tls.cert, &node_files::read(&new.tls.cert)?, Access::Public)?;
     }
-    set_data_aside(&config.node.data_dir, owner)?;
+    set_data_aside(&config.node.data_dir, ClusterId(files.cluster), owner)?;
     if config != *old {
         Owner::of(&old.file)?.write(&old.file, text.as_bytes(), Access::Public)?;
     }
-    Ok(())
+    if let Some(genesis) = genesis {
+        new_node::create_store(&config, &genesis, store)?;
+    }
+    owner.apply_as_root(&config.node.data_dir)
 }
 
 /// The host's `node.toml`, with the new id and members if it needs them. Only then does it lose its comments.
@@ -100,13 +108,14 @@ fn node_toml(old: &Config, new: &Config) -> Result<String, NodeError> {
 }
 
 /// Leaves an empty directory at `dir`, and its former contents beside it.
-fn set_data_aside(dir: &Path, owner: Owner) -> Result<(), NodeError> {
+fn set_data_aside(dir: &Path, cluster: ClusterId, owner: Owner) -> Result<(), NodeError> {
     let used = used_dir(dir)?;
     if let Some(used) = &used {
         let kept = node_files::set_aside(used)?;
         note(&format!(
-            "The old data is now in {}. Deleted messages stay in it, so delete it when you no longer need it.",
-            kept.display()
+            "The old data is now in {}. {}",
+            kept.display(),
+            mark(&kept, cluster, owner)
         ));
     }
     let dir = used.as_deref().unwrap_or(dir);
@@ -114,6 +123,25 @@ fn set_data_aside(dir: &Path, owner: Owner) -> Result<(), NodeError> {
         durable_fs::create_dir(dir)?;
     }
     owner.apply_as_root(dir)
+}
+
+/// Marks the old data for deletion, and describes what happens to it.
+fn mark(kept: &Path, cluster: ClusterId, owner: Owner) -> String {
+    let is_foreign = Genesis::load(kept).is_ok_and(|it| it.is_some_and(|it| it.cluster != cluster));
+    let (marker, text) = (old_data::marker_path(kept), old_data::marker_text(cluster.0));
+    // A damaged directory must not stop the readmission. The node reports one without a marker.
+    if is_foreign || owner.write(&marker, text.as_bytes(), Access::Private).is_err() {
+        return "Deleted messages stay in it, so delete it when you no longer need it.".to_owned();
+    }
+    let fork = if old_data::is_unsalvaged(kept) {
+        " and you have salvaged its forked history"
+    } else {
+        ""
+    };
+    format!(
+        "The node deletes it one erasure deadline (by default 24 hours) after it votes again{fork}. To keep it, delete {}.",
+        marker.display()
+    )
 }
 
 /// The real path of a stopped node's data directory, unless that is missing or empty.

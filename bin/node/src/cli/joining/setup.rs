@@ -19,7 +19,7 @@ use engine::{
 
 use super::{
     channel,
-    host::{Host, Staging, check_client_port, remove_dir},
+    host::{Durability, Host, Staging, check_client_port, remove_dir},
     move_node, new_node,
 };
 use crate::{
@@ -40,6 +40,7 @@ use crate::{
 #[derive(Args, Clone, Debug)]
 #[command(
     mut_group("RestoreOptions", |group| group.requires("from")),
+    mut_group("ContentOptions", |group| group.requires("from")),
     after_help = format!("The node takes hourly backups. With --dir, it runs in the foreground. Repeating the command finishes an \
     interrupted setup, and starts the node.\n\nExamples:\n  sudo {PROGRAM} setup chat1.example.org --public \
     https://chat.example.org --acme\n  {PROGRAM} setup 192.0.2.1 --dir team\n  sudo {PROGRAM} setup chat1.example.org \
@@ -52,6 +53,8 @@ pub(crate) struct SetupArgs {
     at: HostPort,
     #[command(flatten)]
     host: Host,
+    #[command(flatten)]
+    durability: Durability,
     /// Give this host's node this address instead, and keep its data and its place in the cluster.
     #[arg(long = "move", conflicts_with_all = ["name", "PublicArgs", "registration", "from"])]
     is_move: bool,
@@ -99,11 +102,12 @@ pub(super) fn prepare(args: &SetupArgs) -> Result<String, NodeError> {
         return differs("does not have this public URL");
     }
     if let Some(backup) = &args.from {
-        let origin = match args.offsite_origin()? {
-            Some(origin) => origin,
-            None => origin(&describe(restore::open(backup)?.head()), &args.restore),
+        let source = match args.offsite_source()? {
+            Some(source) => source,
+            None => describe(restore::open(backup)?.head()),
         };
-        if !String::from_utf8_lossy(&node_files::read(&config.file)?).contains(&origin) {
+        let text = String::from_utf8_lossy(&node_files::read(&config.file)?).into_owned();
+        if !origins(&source, &args.restore).iter().any(|origin| text.contains(origin)) {
             return differs("was not restored from this backup with these flags");
         }
         remove_dir(&args.host.state().join(DOWNLOAD_DIR))?;
@@ -124,11 +128,11 @@ impl SetupArgs {
         }
     }
 
-    fn offsite_origin(&self) -> Result<Option<String>, NodeError> {
+    fn offsite_source(&self) -> Result<Option<String>, NodeError> {
         let source = |from| {
             format!("{from:?} at point {:?}", self.fetch.point.as_deref().unwrap_or("newest"))
         };
-        Ok(self.offsite()?.map(|from| origin(&source(from), &self.restore)))
+        Ok(self.offsite()?.map(source))
     }
 
     /// Validates the addresses, and that the node can listen. Returns it with the files of its public certificate.
@@ -163,6 +167,7 @@ impl SetupArgs {
 }
 
 fn create(args: &SetupArgs) -> Result<String, NodeError> {
+    args.durability.check(&args.host.state().join("data"))?;
     let Some(place) = args.offsite()? else {
         args.plan_node(None)?;
         return build(args, args.host.stage(args.restore.seal_key.as_deref())?, None);
@@ -183,18 +188,18 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
     if local.restore.seal_key.is_none() && !local.restore.forget_sealed {
         local.restore.seal_key = saved.file(SEAL_KEY_FILE);
     }
-    let text = build(&local, staging, args.offsite_origin()?.map(|origin| (&saved, origin)))?;
+    let text = build(&local, staging, args.offsite_source()?.map(|source| (&saved, source)))?;
     remove_dir(&download)?;
     Ok(text)
 }
 
-/// Builds and installs the node. `offsite` has the configuration of an off-site backup, and its [`origin`].
+/// Builds and installs the node. `offsite` has the configuration of an off-site backup, and its name for [`origins`].
 fn build(
     args: &SetupArgs,
     staging: Staging<'_>,
     offsite: Option<(&SavedConfig, String)>,
 ) -> Result<String, NodeError> {
-    let (saved, mut comment) = offsite.unzip();
+    let (saved, mut source) = offsite.unzip();
     let (node, certificate) = args.plan_node(saved)?;
     let layout = Layout::new(&staging.path());
     let (mut owner_token, mut notices) = (None, String::new());
@@ -208,7 +213,7 @@ fn build(
             containers: PlatformArgs::default(),
             options: args.restore.clone(),
         })?;
-        comment.get_or_insert_with(|| origin(&describe(&restored.head), &args.restore));
+        source.get_or_insert_with(|| describe(&restored.head));
         let configuration = if saved.is_some() {
             "It has the old node's settings, except for its members, listeners and fence command. Off-site backups are \
              paused until you turn them on again, which creates a new recovery key."
@@ -235,7 +240,7 @@ fn build(
         Some(saved) => saved.shared_sections(&node_dir, backup_dir)?,
         None => init::backup_toml(backup_dir),
     };
-    let text = comment.unwrap_or_default()
+    let text = source.map(|it| origins(&it, &args.restore).swap_remove(0)).unwrap_or_default()
         + &init::node_toml(&node, &plan.name, &[node.listed()])
         + &sections;
     durable_fs::replace_file(&node_dir.join("node.toml"), text.as_bytes(), Access::Public)?;
@@ -269,17 +274,25 @@ fn describe(backup: &Head) -> String {
     format!("the backup of entry {} at log time {}", backup.index, backup.time_us)
 }
 
-/// The comment in `node.toml` by which a repeated command recognizes its backup.
-fn origin(source: &str, options: &RestoreOptions) -> String {
-    let flags = [
-        (options.forget_sealed, " --forget-sealed"),
-        (options.drop_invites, " --drop-invites"),
-        (options.hold_scheduled, " --hold-scheduled"),
-        (options.no_retention, " --no-retention"),
-    ];
-    let flags: String =
-        flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect();
-    format!("# Restored from {source}{flags}\n")
+/// The comments in `node.toml` by which a repeated command recognizes its backup. The first is the one to write.
+///
+/// Release 0.8.0 kept invites and scheduled messages by default, and wrote nothing for that. Its command must still
+/// start the node, but one that asks for the opposite must not.
+pub(super) fn origins(source: &str, options: &RestoreOptions) -> Vec<String> {
+    let spellings = |flag: &str, value| match value {
+        Some(true) => vec![format!(" {flag}")],
+        Some(false) => vec![format!(" {flag}=false"), String::new()],
+        None => vec![format!(" {flag}"), String::new()],
+    };
+    let sealed = if options.forget_sealed { " --forget-sealed" } else { "" };
+    let retention = if options.content.no_retention { " --no-retention" } else { "" };
+    let mut all = Vec::new();
+    for invites in spellings("--drop-invites", options.content.drop_invites) {
+        for scheduled in spellings("--hold-scheduled", options.content.hold_scheduled) {
+            all.push(format!("# Restored from {source}{sealed}{invites}{scheduled}{retention}\n"));
+        }
+    }
+    all
 }
 
 fn next_steps(host: &Host, config: &Config) -> String {

@@ -5,6 +5,7 @@ use std::{
     io::Read as _,
     net::{TcpListener, UdpSocket},
     path::Path,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -12,6 +13,7 @@ use clap::Parser as _;
 use election::NodeId;
 use engine::{
     config::{ClusterNode, Config, HostPort},
+    datadir::old_data,
     feature_level,
     joining::{
         message::{Contents, FILES_BYTES_MAX, NodeFiles, Request, Requirements},
@@ -28,6 +30,7 @@ use crate::{
         args::{Cli, Command},
         init::PlannedNode,
         node_files,
+        restore::{ContentOptions, RestoreOptions},
     },
 };
 
@@ -46,8 +49,9 @@ fn free_address() -> HostPort {
 }
 
 fn set_up(dir: &Path, flags: &str) -> Result<Config, NodeError> {
-    let words =
-        ["node", "setup", "--dir", dir.to_str().unwrap()].into_iter().chain(flags.split(' '));
+    let words = ["node", "setup", "--allow-data-loss", "--dir", dir.to_str().unwrap()]
+        .into_iter()
+        .chain(flags.split(' '));
     let cli = Cli::try_parse_from(words).map_err(|error| NodeError::Usage(error.to_string()))?;
     let Some(Command::Setup(args)) = cli.command else { panic!("not `setup`") };
     setup::prepare(&args)?;
@@ -91,10 +95,21 @@ impl Pair {
         channel::block_on(async { tokio::join!(joining, caller).0 })
     }
 
-    async fn call(&self, request: &Request) -> Result<(), String> {
+    async fn call(&self, request: &Request) -> Result<Option<u128>, String> {
         let endpoint = channel::open(&self.token, None).unwrap();
         let connection = channel::dial(&endpoint, &self.token.address).await.unwrap();
         channel::call(&connection, request).await.unwrap().map_err(|failure| failure.message)
+    }
+
+    /// Plays a whole invitation, and returns the store id that `join` has announced.
+    fn install(&self, files: NodeFiles) -> u128 {
+        let mut store = None;
+        let caller = async {
+            store = self.call(&Request::Check(self.requirements())).await.unwrap();
+            self.call(&Request::Install(files)).await.unwrap();
+        };
+        self.join(30, caller).unwrap();
+        store.unwrap()
     }
 
     fn assert_refused(&self, request: &Request, exit_code: u8, cause: &str) {
@@ -115,6 +130,13 @@ impl Pair {
             running: Vec::new(),
         }
     }
+}
+
+/// The node id and the store id of a node's log.
+fn identity(config: &Config) -> (u64, u128) {
+    let io = Arc::new(wal::RealIo::new(&config.node.data_dir).unwrap());
+    let identity = wal::Log::open(io, wal::Options::default()).unwrap().1.identity;
+    (identity.node, identity.store)
 }
 
 #[test]
@@ -171,6 +193,7 @@ fn setup_is_repeatable_and_never_overwrites_another_node() {
     assert_refused("chat.test --public https://chat.test --proxy 10.0.0.1", "public name");
     assert_refused(&format!("{at} --public https://chat.test"), "needs a certificate");
     assert_refused(&format!("{at} --forget-sealed"), "--from");
+    assert_refused(&format!("{at} --drop-invites=false"), "--from");
     assert_refused(&format!("{at} --from Cargo.toml"), "backup");
     assert!(!dir.exists());
 
@@ -205,6 +228,8 @@ fn a_retired_host_keeps_its_files_and_takes_a_new_node() {
         let old = set_up(dir, &at).unwrap();
         let files = ["seal.key", "ca.key", "ca.pem", "node.toml"];
         let files = files.map(|name| (name, fs::read(dir.join(name)).unwrap()));
+        // The operator has put back a directory that `join` had set aside.
+        fs::write(old_data::marker_path(&dir.join("data")), "").unwrap();
         let lock = fs::File::create(dir.join("data/LOCK")).unwrap();
         lock.lock().unwrap();
         assert!(matches!(retire(), Err(NodeError::InUse { .. })) && old.file.exists());
@@ -213,7 +238,8 @@ fn a_retired_host_keeps_its_files_and_takes_a_new_node() {
         let (text, kept) = (retire().unwrap(), dir.join(format!("config.old-{round}")));
         assert!(text.contains(kept.to_str().unwrap()) && !old.file.exists(), "{text}");
         assert!(files.iter().all(|(name, bytes)| fs::read(kept.join(name)).unwrap() == *bytes));
-        assert!(dir.join(format!("data.old-{round}/genesis")).exists());
+        let data = dir.join(format!("data.old-{round}"));
+        assert!(data.join("genesis").exists() && !old_data::marker_path(&data).exists());
     }
     assert!(retire().unwrap().ends_with("has no node.\n"));
 }
@@ -274,6 +300,10 @@ fn join_accepts_no_other_cluster_and_no_path() {
         NodeFiles { config: good().config.replace("node.key", "../node.key"), ..good() },
         "same version",
     );
+    refused(
+        NodeFiles { genesis: other.files().unwrap().genesis, ..good() },
+        "it belongs to cluster",
+    );
     let mut files = good();
     files.shared.insert("../x".to_owned(), Contents(Vec::new()));
     refused(files, "same version");
@@ -328,8 +358,7 @@ fn a_new_host_gets_the_settings_and_their_files_but_its_own_key_and_no_fence() {
     fs::write(&roots, vec![b'#'; room + 1]).unwrap();
     assert!(pair.files().unwrap_err().to_string().contains("exceed 4 MB"));
     fs::write(&roots, vec![b'#'; room]).unwrap();
-    pair.join(30, async { pair.call(&Request::Install(pair.files().unwrap())).await.unwrap() })
-        .unwrap();
+    pair.install(pair.files().unwrap());
 
     let joined = Config::load(&pair.host.etc().join("node.toml")).unwrap();
     assert_eq!(node_files::shared(&joined).len(), 7);
@@ -353,8 +382,7 @@ fn a_new_host_gets_the_directory_and_its_files() {
         text + "[ldap]\nurls = ['ldaps://dc.test']\nbind_dn = 'cn=a'\nbase_dn = 'dc=b'\nfilter = '(c=d)'\n\
                 bind_password_file = 'password'\nca = 'roots'\n"
     });
-    pair.join(30, async { pair.call(&Request::Install(pair.files().unwrap())).await.unwrap() })
-        .unwrap();
+    pair.install(pair.files().unwrap());
     let joined = Config::load(&pair.host.etc().join("node.toml")).unwrap().ldap.unwrap();
     assert_eq!(joined.directory, pair.founder.ldap.as_ref().unwrap().directory);
     for (file, content) in [(joined.bind_password_file, "secret"), (joined.ca.unwrap(), "roots")] {
@@ -366,9 +394,7 @@ fn a_new_host_gets_the_directory_and_its_files() {
 #[test]
 fn a_readmitted_host_keeps_its_own_settings_and_gets_a_new_id() {
     let pair = Pair::new();
-    let install =
-        |files| pair.join(30, async { pair.call(&Request::Install(files)).await.unwrap() });
-    install(pair.files().unwrap()).unwrap();
+    pair.install(pair.files().unwrap());
     let (file, disk) = (pair.host.etc().join("node.toml"), pair.dir.path().join("disk"));
     fs::create_dir_all(disk.join("log")).unwrap();
     fs::write(disk.join("log/genesis"), "old").unwrap();
@@ -385,12 +411,13 @@ fn a_readmitted_host_keeps_its_own_settings_and_gets_a_new_id() {
     let refused = pair.join(30, async { drop(pair.call(&check).await) }).unwrap_err();
     assert!(refused.to_string().contains("still has as a member"), "{refused}");
 
-    install(files(vec![pair.founder.own().clone()])).unwrap();
+    let store = pair.install(files(vec![pair.founder.own().clone()]));
     let config = Config::load(&file).unwrap();
     crate::certs::check_node_certificate(&config, None).unwrap();
     assert_eq!((config.node.id, config.cluster.fence.is_some()), (NodeId(3), true));
     assert!(ca_key_path(&config).exists());
-    assert_eq!(fs::read_dir(disk.join("log")).unwrap().count(), 0);
+    assert_eq!(identity(&config), (3, store));
+    assert!(old_data::marker_path(&disk.join("log.old-1")).exists());
     assert_eq!(fs::read(disk.join("log.old-1/genesis")).unwrap(), b"old");
 }
 
@@ -438,4 +465,47 @@ fn a_command_that_finds_the_disk_full_says_to_free_space() {
     let error = NodeError::io("write", Path::new("config.old-1/ca.pem"))(full);
     let text = error.advice().after(error.to_string());
     assert!(text.contains("Free up disk space on this host"), "{text}");
+}
+
+#[test]
+fn join_creates_the_store_that_it_has_announced_and_a_repetition_another() {
+    let pair = Pair::new();
+    let file = pair.host.etc().join("node.toml");
+    let first = pair.install(pair.files().unwrap());
+    // A kill before the last file.
+    fs::remove_file(&file).unwrap();
+    let second = pair.install(pair.files().unwrap());
+    assert_ne!(first, second);
+    assert_eq!(identity(&Config::load(&file).unwrap()), (2, second));
+}
+
+#[test]
+fn join_understands_an_invite_of_the_previous_release() {
+    let pair = Pair::new();
+    let caller = async {
+        let check = Request::Check(Requirements { level: 18, ..pair.requirements() });
+        assert_eq!(pair.call(&check).await, Ok(None));
+        let files = NodeFiles { genesis: None, ..pair.files().unwrap() };
+        assert_eq!(pair.call(&Request::Install(files)).await, Ok(None));
+    };
+    pair.join(30, caller).unwrap();
+    assert_eq!(fs::read_dir(pair.host.etc().join("data")).unwrap().count(), 0);
+}
+
+#[test]
+fn a_repeated_restore_is_recognized_only_if_it_asks_for_nothing_else() {
+    let origins = |drop_invites| {
+        let content = ContentOptions { drop_invites, ..ContentOptions::default() };
+        setup::origins("it", &RestoreOptions { content, ..RestoreOptions::default() })
+    };
+    for (written, accepted) in [
+        (origins(None)[0].as_str(), [true, true, false]),
+        (origins(Some(false))[0].as_str(), [false, false, true]),
+        // Those of release 0.8.0.
+        ("# Restored from it\n", [true, false, true]),
+        ("# Restored from it --drop-invites\n", [true, true, false]),
+    ] {
+        let accepts = |flag| origins(flag).iter().any(|it| it == written);
+        assert_eq!([None, Some(true), Some(false)].map(accepts), accepted, "{written}");
+    }
 }

@@ -1,6 +1,6 @@
 //! `node salvage` and `node clear-fork`: the operator's tools for a node that stopped because its history forked.
 //!
-//! Invariant: `salvage` changes nothing in the data directory. It errs towards writing a message that the other
+//! Invariant: `salvage` changes only the fork marker. It errs towards writing a message that the other
 //! history has too, never towards omitting one. Deleted messages stay deleted.
 
 use std::{
@@ -11,8 +11,8 @@ use std::{
 
 use chat::{Body, FileView, MessageMeta};
 use engine::{
-    clock::utc::rfc3339, config::Config, durable_fs, durable_fs::Access, fold::command_of,
-    program_name::PROGRAM,
+    clock::utc::rfc3339, config::Config, datadir::old_data, durable_fs, durable_fs::Access,
+    file_error::chain, fold::command_of, genesis::Genesis, program_name::PROGRAM,
 };
 use replicated_log::datadir::{fork_marker, fork_marker::ForkMarker};
 use serde::Serialize;
@@ -21,7 +21,10 @@ use wal::Entry;
 use super::survey::Survey;
 use crate::{
     NodeError,
-    cli::args::{ClearForkArgs, SalvageArgs},
+    cli::{
+        args::{ClearForkArgs, SalvageArgs},
+        node_files::{self, Owner},
+    },
 };
 
 /// One line of the output.
@@ -52,9 +55,14 @@ struct SalvagedFile {
 
 /// Runs `node salvage`, and returns its report.
 pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
-    let config = Config::load(
+    let mut config = Config::load(
         &args.dir.as_ref().map_or_else(|| args.config.clone(), |dir| dir.join("node.toml")),
     )?;
+    if let Some(data) = &args.data {
+        // A host that was removed has returned with another id.
+        config.node.id = Genesis::load(data)?.map_or(config.node.id, |it| it.node);
+        config.node.data_dir.clone_from(data);
+    }
     let marker = marker(&config)?;
     let mut files_dir = args.out.clone().into_os_string();
     files_dir.push(".files");
@@ -80,7 +88,25 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
             "Entries {first} to {last} are damaged; messages in them are missing from the file.\n"
         );
     }
+    // The directory may be a read-only copy, or on a full disk.
+    if let Err(error) = mark_salvaged(&config.node.data_dir) {
+        report += &format!(
+            "The directory is not marked as salvaged, so delete it yourself: {}\n",
+            chain(&error)
+        );
+    }
     Ok(report)
+}
+
+/// Lets the node delete this directory after a readmission.
+fn mark_salvaged(dir: &Path) -> Result<(), NodeError> {
+    if !old_data::is_unsalvaged(dir) {
+        return Ok(());
+    }
+    let path = fork_marker::path(dir);
+    let mut text = node_files::read(&path)?;
+    text.extend(format!("\n{}\n", old_data::SALVAGED).bytes());
+    Owner::of(&path)?.write(&path, &text, Access::Private)
 }
 
 /// Runs `node clear-fork`, and returns its report.

@@ -12,7 +12,7 @@ fn args(force: bool, yes: bool) -> RecoverArgs {
         dir: None,
         accept_lossy_load: false,
         skip_entry: Vec::new(),
-        no_retention: false,
+        content: restore::ContentOptions::default(),
         force,
         yes,
     }

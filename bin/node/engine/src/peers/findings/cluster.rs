@@ -76,6 +76,8 @@ fn absence(view: &ClusterView, node: &NodeView) -> Option<NodeFinding> {
         outage(view, seen_by.map(|seen_by| [seen_by, id]))
     } else if node.disk.is_none() && node.part != "voter" {
         Advice::never_joined(id)
+    } else if node.part == "learner" {
+        site().learner_down(id, seen_by)
     } else {
         site().node_down(id, seen_by)
     };
@@ -88,6 +90,9 @@ fn outage(view: &ClusterView, link: Option<[u64; 2]>) -> Advice {
     let mut stopped =
         Vec::from_iter(absent.map(|it| it.id).filter(|id| !view.lost_disks.contains(id)));
     stopped.sort_unstable();
+    if !view.waiting.is_empty() {
+        return site().awaits_peers(&view.waiting, &stopped, link);
+    }
     site().outage(&stopped, &view.lost_disks, view.best_copy, link)
 }
 

@@ -71,6 +71,7 @@ fn an_absent_node_has_one_finding_whose_steps_can_work() {
     assert!(
         fixes(&view)[0].starts_with("Start node 3")
             && fixes(&view)[0].contains("invite HOST --replace")
+            && fixes(&view)[0].contains("as absent, run `chatctl cluster remove 3`")
     );
     for (cause, code) in [(Cause::Host, "node_down:3"), (Cause::Udp, "link_down:3")] {
         let problem = NodeProblem { node: 3, seen_by: 1, cause, detail: String::new(), fix: "" };

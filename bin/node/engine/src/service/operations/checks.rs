@@ -42,6 +42,8 @@ pub(crate) struct Checks {
     pub(super) is_moving: bool,
     /// The off-site backups of this node, while it leads.
     pub(crate) uploading: Arc<Mutex<Uploading>>,
+    /// The findings about this host's former data directories.
+    pub(super) old_data: Vec<NodeFinding>,
     /// The result of the last [`Service::scan`].
     scanned: Vec<NodeFinding>,
     reports: HostReports,
@@ -126,6 +128,7 @@ impl Service {
         let (config, now_us) = (parts.core.borrow().clone().config, parts.clock.cluster_time_us());
         let mut found = host::find(view, now_us, host_us());
         found.extend_from_slice(&self.checks().scanned);
+        found.extend_from_slice(&self.checks().old_data);
         // The entries of other nodes are only hints for dialing. A node that is catching up has outdated addresses.
         let is_settled = !self.checks().is_moving && self.can_serve();
         let moved =
@@ -135,13 +138,16 @@ impl Service {
         }));
         found.extend(self.recheck_finding(for_admin));
         found.extend(self.offsite_findings(view, now_us));
-        let (lost, is_leader) = (parts.history.lost(), self.is_leader());
+        let lost = parts.history.lost();
         let state = parts.fold.state();
         found.extend(describe_lost(&state, &lost).map(|lost| {
             let lost = if for_admin { &lost } else { "some messages or files" };
             damage(id, lost, config.is_single_node())
         }));
-        found.extend(self.retention_finding(&state, is_leader));
+        found.extend(state.awaits_confirmation().then(|| {
+            let detail = "no date is confirmed: existing messages and files expire only after a whole period of uptime";
+            Code::RetentionUnconfirmed.finding(detail, Advice::confirm_date())
+        }));
         found.extend(view.retention_overdue_h.map(|hours| {
             let detail =
                 format!("retention is overdue by {hours} h, because downtime does not count");
@@ -184,23 +190,6 @@ impl Service {
         let fix =
             "nobody loses access while the check fails; check the provider, and [sso] or [ldap]";
         Some(Code::RecheckFailing.finding(detail, fix).on(self.inner.me.0))
-    }
-
-    fn retention_finding(&self, state: &State, is_leader: bool) -> Option<NodeFinding> {
-        if state.uptime().is_some() {
-            let detail = "no date is confirmed: existing messages and files expire only after a whole period of uptime";
-            return self
-                .awaits_confirmation(state)
-                .then(|| Code::RetentionUnconfirmed.finding(detail, Advice::confirm_date()));
-        }
-        if state.uncertain_since_us().is_some() {
-            let detail = "release 0.6.0 has left the time uncertain: newer messages do not expire, and no undo period ends";
-            return Some(Code::RetentionPaused.finding(detail, Advice::confirm_date()));
-        }
-        let detail = "below feature level 17, retention waits for a whole period after each restart of the leader";
-        (is_leader && self.awaits_confirmation(state)).then(|| {
-            Code::RetentionUnconfirmed.finding(detail, Advice::confirm_date()).on(self.inner.me.0)
-        })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use chat::{
     Body, Command, Role, State, SystemAction,
-    limits::{LEVEL_16, LEVEL_18},
+    limits::{LEVEL_16, LEVEL_18, LEVEL_19},
 };
 use election::{NodeId, StoreId};
 use replicated_log::ChangeError;
@@ -36,6 +36,16 @@ impl Service {
 }
 
 impl RequestContext {
+    /// Returns the id of the operator's account, if there is one, for the log.
+    pub(super) async fn require_admin_or_host(
+        &self,
+        operator: Operator,
+    ) -> Result<Option<u64>, ServiceError> {
+        let Operator::Account(caller) = operator else { return Ok(None) };
+        self.require_role(caller, Role::Admin).await?;
+        Ok(Some(caller.account.0))
+    }
+
     /// Changes the cluster and returns an index at which the change is in effect. Owners and admins only. Changes
     /// are idempotent, so retry after an unknown outcome.
     ///
@@ -46,15 +56,12 @@ impl RequestContext {
         operator: Operator,
         change: Change,
     ) -> Result<u64, ServiceError> {
-        let account = match operator {
-            Operator::Account(caller) => {
-                self.require_role(caller, Role::Admin).await?;
-                Some(caller.account.0)
-            }
-            Operator::Host => None,
-        };
+        let account = self.require_admin_or_host(operator).await?;
         // Unlike the runtime's level, this also covers a member that has been down since this node started.
-        if change.sets_address() && self.service.level() < LEVEL_16 {
+        let names_store = matches!(&change, Change::Add(member) if member.store.is_some());
+        let needed =
+            if change.sets_address() { Some(LEVEL_16) } else { names_store.then_some(LEVEL_19) };
+        if needed.is_some_and(|needed| self.service.level() < needed) {
             let mut error = ServiceError::from(ChangeError::Refused(ProposeError::Unsupported));
             if let Some(note) = self.service.level_hold_note() {
                 let held = ServiceError::from(SubmitError::LevelHeld(note.into()));
@@ -67,6 +74,9 @@ impl RequestContext {
             (Some(settings), _) => format!("Set({settings:?})"),
             (None, Change::Add(it)) if change.sets_address() => {
                 format!("SetAddress({}, {:?}, {:?})", it.node, it.peer, it.client)
+            }
+            (None, Change::Add(it)) if change.replaced_stores().is_some() => {
+                format!("ReplaceWith({}, {:?})", it.node, it.store)
             }
             (None, _) => format!("{change:?}"),
         };
@@ -89,6 +99,26 @@ impl RequestContext {
         // This comes second, so that a refused node's id stays unused. If it fails, the removal records the id.
         drop(self.record_node_id(node).await);
         Ok(index)
+    }
+
+    /// Gives up a member's disk, as [`change_cluster`](Self::change_cluster) does. `lost` is the disk id that the caller
+    /// expects it to have, or 0 for none. With `new`, only that disk can take its place.
+    ///
+    /// # Errors
+    /// See there.
+    pub async fn replace_disk(
+        &self,
+        operator: Operator,
+        node: NodeId,
+        lost: Option<StoreId>,
+        new: Option<StoreId>,
+    ) -> Result<u64, ServiceError> {
+        let current = || self.service.inner.core.borrow().config.member(node)?.store;
+        let change = match new {
+            Some(new) => Change::replace_with(node, lost.or_else(current), new),
+            None => Change::Replace(node, lost),
+        };
+        self.change_cluster(operator, change).await
     }
 
     /// Removes a member, as [`change_cluster`](Self::change_cluster) does. `disk` is the disk id that the caller
