@@ -27,6 +27,7 @@ use crate::{
 mod backoff;
 mod binding;
 mod commit;
+mod disk_check;
 mod disk_rollback;
 mod feature_level;
 mod fence_schedule;
@@ -98,6 +99,8 @@ pub(crate) struct Core {
     repair: Repair,
     recovery: RecoveryState,
     rollback: RollbackState,
+    /// `None` once the disk is known to be no older copy.
+    unchecked: Option<disk_check::DiskCheck>,
     pub(crate) forks: Forks,
     pub(crate) solo: SoloState,
     rejoins: RejoinHistory,
@@ -224,6 +227,7 @@ impl Core {
             repair: Repair::default(),
             recovery: RecoveryState::new(last_request_id),
             rollback: RollbackState::new(now, boot.run, boot.committed),
+            unchecked: None,
             forks: Forks::new(u128::from(boot.seed) << 64),
             solo: SoloState::default(),
             rejoins: RejoinHistory::default(),

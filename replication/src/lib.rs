@@ -81,6 +81,6 @@ pub use state_transfer::{
     Committed, TRANSFER_WINDOW, Transfer, TransferRequest, TransferResponse, TransferStep,
     serve_transfer,
 };
-pub use status::{LostRange, PeerStatus, RemovalReason, Status};
+pub use status::{Awaited, LostRange, PeerStatus, RemovalReason, Status};
 pub use steady_clock::{CLOCK_TOLERANCE_US, SteadyClock};
 pub use watermarks::{DISKS_MAX, Watermark, Watermarks};

@@ -7,8 +7,8 @@
 use election::{Election, Micros, NodeId, VoterId};
 
 use crate::{
-    BatchInput, Boot, Committed, CommittedBatch, Effect, Effects, Fork, Input, LinkEvent, Message,
-    Now, Role, Status, Watermark,
+    Awaited, BatchInput, Boot, Committed, CommittedBatch, Effect, Effects, Fork, Input, LinkEvent,
+    Message, Now, Role, Status, Watermark, Watermarks,
     core::{Core, fork::TrustChange},
 };
 
@@ -139,6 +139,30 @@ impl Replica {
     /// not agree on it.
     pub const fn prefer_survivor(&mut self, node: Option<NodeId>) {
         self.core.preferred_survivor = node;
+    }
+
+    /// Keeps this node out of elections that need no majority of the members, until such a majority has confirmed that
+    /// its disk is no older copy. Call this before the first input.
+    pub fn check_disk(&mut self, stored: &Watermarks) {
+        self.core.begin_disk_check(stored);
+    }
+
+    /// The peers that this node waits for, if it does.
+    #[must_use]
+    pub fn awaited(&self) -> Option<Awaited> {
+        self.core.awaited()
+    }
+
+    /// Ends that wait with the next input. Returns false if there is none.
+    pub fn continue_alone(&mut self) -> bool {
+        self.core.waive_disk_check()
+    }
+
+    /// The [`watermark`](Self::watermark) of a disk that is known to be current. Keep it apart from the disk, and forget
+    /// it at a reboot.
+    #[must_use]
+    pub fn checked_watermark(&self) -> Option<Watermark> {
+        self.core.checked_watermark()
     }
 
     /// Drains this node while its state differs from a majority's, independently of [`Input::Drain`]. Returns whether
@@ -425,7 +449,8 @@ impl Replica {
         }
         self.announce_role(now, effects);
         let fitness = self.core.fitness(now);
-        let is_in_startup_wait = self.core.is_in_startup_wait(now);
+        self.core.finish_disk_check();
+        let is_in_startup_wait = self.core.is_in_startup_wait(now) || self.core.awaited().is_some();
         // A vote takes several writes. If a stall ended the candidacy, a slow disk would end every one.
         let awaits_own_vote = self.election.role() == election::Role::Candidate
             && self.core.tickets.durable < self.core.tickets.hard_state;

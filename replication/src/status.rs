@@ -50,6 +50,15 @@ pub struct Status {
     pub peers: Vec<PeerStatus>,
 }
 
+/// The peers that must confirm a node's disk after a reboot, before it takes part in an election.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Awaited {
+    /// The members that have not done so, ascending.
+    pub nodes: Vec<NodeId>,
+    /// The number of them that it needs.
+    pub count: usize,
+}
+
 /// The reason why a leader removed a voter by itself.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RemovalReason {

@@ -69,6 +69,11 @@ pub struct Watermarks {
     pub booted_us: u64,
     /// During a clock gap, the time for which the node has run with it, and the host's clock then. Otherwise zeros.
     pub clock_gap_us: (u64, u64),
+    /// This store's last [checked watermark](crate::Replica::checked_watermark) since the host has booted. It is not
+    /// encoded, because it must not be restored together with the disk.
+    pub own: Option<Watermark>,
+    /// Whether release 0.8.0 or an earlier one wrote the file. Those keep no [`own`](Self::own) watermark.
+    pub predates_own: bool,
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
@@ -142,7 +147,7 @@ impl Watermarks {
                 bytes,
             )
         });
-        let rest = (UnusedV1::default(), self.clock_gap_us);
+        let rest = (UnusedV1::default(), self.clock_gap_us, !self.predates_own);
         let bytes = bytes.and_then(|bytes| postcard::to_extend(&rest, bytes));
         bytes.expect("plain structs always encode into memory")
     }
@@ -161,7 +166,9 @@ impl Watermarks {
         let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (booted_us, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (_, clock_gap_us): (UnusedV1, _) = postcard::from_bytes(rest).unwrap_or_default();
+        let ((_, clock_gap_us), rest): ((UnusedV1, _), _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let keeps_own: bool = postcard::from_bytes(rest).unwrap_or_default();
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -171,6 +178,8 @@ impl Watermarks {
             last_ran_us,
             booted_us,
             clock_gap_us,
+            own: None,
+            predates_own: !keeps_own,
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })
@@ -274,6 +283,9 @@ mod tests {
         assert_eq!((watermarks.disks.len(), watermarks.of(disk(0))), (DISKS_MAX, None));
         let bytes = watermarks.encode();
         assert_eq!(Watermarks::decode(&bytes), Some(watermarks.clone()));
+        let (bytes, watermarks) =
+            (&bytes[..bytes.len() - 1], Watermarks { predates_own: true, ..watermarks });
+        assert_eq!(Watermarks::decode(bytes), Some(watermarks.clone()), "release 0.8.0");
         let bytes = &bytes[..bytes.len() - 4];
         assert_eq!(Watermarks::decode(bytes), Some(watermarks.clone()), "release 0.7.0");
         let with_time = Watermarks {

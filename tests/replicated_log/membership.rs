@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use replicated_log::{
-    Change, Consistency, LEVEL_MIN, NodeId, Pace, Role, Stopped, create_node, member,
+    Change, Consistency, LEVEL_MIN, NodeId, Pace, Role, Setting, Stopped, create_node, member,
 };
 use tempfile::TempDir;
 
@@ -236,4 +236,28 @@ async fn all_nodes_move_through_their_seeds_and_then_need_none() {
         cluster.logs[&1].set_address(NodeId(node), address, PATIENCE).await.unwrap_err();
     }
     cluster.close(1..=3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_voter_waits_for_its_peers_only_after_a_reboot() {
+    let mut cluster = Cluster::create(2);
+    cluster.open([1, 2]).await;
+    cluster.change(1, Change::Set(Setting::AutoShrink(true))).await;
+    cluster.logs.remove(&2).unwrap().leave(PATIENCE).await;
+    cluster.logs[&1].wait_for(|status| status.voters == [NodeId(1)]).await.unwrap();
+    cluster.close([1]).await;
+    cluster.open([1]).await;
+    commit(&cluster.logs[&1], b"+").await;
+    assert_eq!(cluster.logs[&1].continue_alone().await, Ok(false));
+    cluster.close([1]).await;
+
+    let mut options = options(&cluster.path(1));
+    options.runtime_directory = cluster.directory.path().join("after-a-reboot");
+    let log = Log::open(options, Kept::default()).await.unwrap();
+    let status = log.wait_for(|status| status.outage.is_some()).await.unwrap();
+    assert_eq!((status.leader, status.needs), (None, vec![vec![NodeId(2)]]));
+    assert!(status.outage.unwrap().ends_with("call `continue_alone` on node 1"));
+    assert_eq!(log.continue_alone().await, Ok(true));
+    commit(&log, b"+").await;
+    log.close().await;
 }

@@ -25,11 +25,11 @@ fn seen(run: u64, term: u64, held: EntryId) -> Watermark {
     Watermark { run, term: Term(term), held }
 }
 
-fn vote(term: u64, last: EntryId) -> Message {
+pub(super) fn vote(term: u64, last: EntryId) -> Message {
     Message::Election(election::Message::Vote { term: Term(term), last, transfer: false })
 }
 
-fn grants(one: &mut Harness, from: u64, message: Message) -> bool {
+pub(super) fn grants(one: &mut Harness, from: u64, message: Message) -> bool {
     let granted = |effect: &Effect| {
         matches!(
             effect,

@@ -9,6 +9,7 @@ mod cluster;
 mod cluster_membership;
 mod constants;
 mod disk;
+mod disk_check;
 mod disk_rollback;
 mod effects;
 mod feature_levels;

@@ -151,6 +151,7 @@ impl<H: Host> Node<H> {
         host: H,
     ) -> Self {
         replica.prefer_survivor(shared.setup.preferred_survivor);
+        replica.check_disk(&watermarks);
         let (view, reader) = (CoreStatus::of(&replica), &shared.store.reader);
         // Reads since the recovery may have found more damage than the core knows of.
         let logged = corruption::LoggedProblems::new(replica.status().faulty);
@@ -267,7 +268,7 @@ impl<H: Host> Node<H> {
     /// Ends the node, and returns its host with the watermarks to store. Operations in the overflow queue were never
     /// acknowledged.
     pub fn close(mut self) -> (H, Watermarks) {
-        self.watermarks.record_own(self.replica.watermark(), None);
+        self.watermarks.record_own(&self.replica, None);
         (self.host, self.watermarks.into_inner())
     }
 
@@ -416,6 +417,7 @@ impl<H: Host> Node<H> {
         }
         self.view.level = self.replica.level();
         self.view.previous_voters = self.replica.previous_voters();
+        self.view.awaited = self.replica.awaited();
         self.view.is_joining = self.view.role == Role::Learner && !self.replica.is_named();
         self.host.publish(&self.view);
         match self.halted.take() {
@@ -465,7 +467,6 @@ impl<H: Host> Node<H> {
                 self.log_voter_changes(&config);
                 self.connect(&config);
                 self.shared.clock.set_voters(config.voters.len(), config.target_size.into());
-                self.shared.clock.set_has_peers(!config.is_single_node());
                 self.view.config = Arc::new(config);
             }
             Effect::Fence(node) => self.host.fence(node),

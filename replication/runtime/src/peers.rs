@@ -38,8 +38,8 @@ pub use self::{
 };
 use self::{
     divergence::compare_hashes,
-    failover::{ClockDoubt, FailoverReport},
-    health::{ClusterHealth, VoterView},
+    failover::FailoverReport,
+    health::{ClusterHealth, PeerWait, VoterView},
     links::{Cause, LinksReport},
     setup::LastKnown,
     storage::{CheckReport, ComparisonReport, StorageReport},
@@ -94,7 +94,6 @@ pub struct ReportExtension {
     pub setup: Option<SetupReport>,
     pub storage: StorageReport,
     pub check: CheckReport,
-    pub clock_doubt: Option<ClockDoubt>,
     pub runtime_level: u16,
     pub comparison: ComparisonReport,
     pub change: ChangeReport,
@@ -104,6 +103,8 @@ pub struct ReportExtension {
     pub is_disputed: bool,
     /// The peers that have told the node that their disk is an older copy. Each stops after telling one node.
     pub rolled_back: Vec<u64>,
+    /// The peers that must confirm the node's disk after a reboot.
+    pub wait: Option<PeerWait>,
 }
 
 /// The node's free disk space level.
@@ -251,6 +252,10 @@ impl Reports {
                     .filter(|(_, it)| it.rolled_back.is_some())
                     .map(|(node, _)| node.0)
                     .collect(),
+                wait: view.awaited.as_ref().map(|awaited| PeerWait {
+                    nodes: awaited.nodes.iter().map(|node| node.0).collect(),
+                    count: awaited.count,
+                }),
                 ..ReportExtension::default()
             },
         }
@@ -372,6 +377,13 @@ impl Reports {
         let nodes = self.nodes();
         let record = nodes.get(&node).and_then(|record| record.report.as_ref());
         record.map(|(report, _)| report.draining)
+    }
+
+    /// Whether the node reports that it waits for this one to confirm its disk.
+    pub fn awaits_me(&self, node: NodeId) -> bool {
+        let nodes = self.nodes();
+        let wait = nodes.get(&node).and_then(PeerRecord::wait);
+        wait.is_some_and(|wait| wait.nodes.contains(&self.me.0))
     }
 
     /// The peers to report to.

@@ -9,8 +9,8 @@
 //!   not campaign, and its peers repair it. It grants no vote in any term that a peer saw it reach, and none to a
 //!   log that may be shorter than its own was;
 //! - a sole voter halts instead: no peer can repair it, and none needs its vote to continue;
-//! - a sole voter leads only after waiting for reports from its peers. So does a sole founder with an empty log,
-//!   which may be a copy of the unused directory.
+//! - a sole voter leads only after it has listened for a moment, even if it needs no report (`super::disk_check`). So
+//!   does a sole founder with an empty log, which may be a copy of the unused directory.
 
 use election::{EntryId, Index, Micros, Term, Ticket, VoterId};
 
@@ -31,12 +31,15 @@ pub(crate) struct RollbackState {
     wait_until: Option<Micros>,
     /// Whether a peer has already reported a rollback to this process. One report is enough.
     was_reported: bool,
+    /// The newest committed entry that a peer has seen on this store.
+    pub(super) seen: EntryId,
 }
 
 impl RollbackState {
     pub(crate) const fn new(now: Now, run: u64, committed: EntryId) -> Self {
         let wait_until = Some(now.monotonic.plus(STARTUP_WAIT));
-        Self { run, committed, wait_until, was_reported: false }
+        let seen = EntryId { term: Term(0), index: Index(0) };
+        Self { run, committed, wait_until, was_reported: false, seen }
     }
 }
 
@@ -101,10 +104,21 @@ impl Core {
         }
     }
 
+    /// Whether the log has this committed entry, or had it before it was purged.
+    pub(super) fn has(&self, held: EntryId) -> bool {
+        held.index <= self.commit
+            || held.index <= self.log.last().index && !self.log.contradicts(held)
+    }
+
     /// Whether this committed entry is missing and not already known to be lost.
     fn lacks(&self, held: EntryId) -> bool {
-        let is_present = held.index <= self.log.last().index && !self.log.contradicts(held);
-        held.index > self.commit && !is_present && !self.log.faulty().is_end_in_doubt()
+        !self.has(held) && !self.log.faulty().is_end_in_doubt()
+    }
+
+    /// Records a peer's watermark of this store. Any rollback that it shows has been handled.
+    pub(crate) fn note_watermark(&mut self, from: VoterId, seen: Watermark) {
+        self.rollback.seen = self.rollback.seen.max(seen.held);
+        self.note_witness(from);
     }
 
     /// Whether this store holds less than a peer saw it hold.

@@ -142,7 +142,7 @@ impl Core {
     /// thesis §4.2.2).
     fn can_handle(&self, message: &Message) -> bool {
         if matches!(message, Message::Election(reported) if !reported.is_response()) {
-            return self.is_self_named();
+            return self.is_self_named() && self.awaited().is_none();
         }
         let elsewhere = self.log.config().member(self.me.node).is_none();
         self.binding.is_bound() || self.is_self_named() || self.binding.is_joining() || elsewhere

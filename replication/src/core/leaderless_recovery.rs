@@ -229,6 +229,9 @@ impl Core {
     }
 
     fn conclude(&mut self, now: Now, effects: &mut Effects) {
+        if self.awaited().is_some() {
+            return;
+        }
         let Some(newest) = self.newest_readable(self.log.doubt_term()) else { return };
         let needs_anchor =
             |lost: &FaultyRange| lost.term().is_none() && lost.kind != FaultyKind::EndUnknown;
@@ -242,8 +245,8 @@ impl Core {
             self.recovery.discarded_from = Some(Index(lost.first));
             return self.truncate_after(now, Index(lost.first - 1), effects);
         }
-        if newest.index < self.commit {
-            // A committed entry is still missing, so a voter that can read it has not responded yet.
+        if newest.index < self.commit || newest < self.rollback.seen {
+            // A committed entry is still missing, so a node that can read it has not responded yet.
             return;
         }
         let own = self.log.readable_last();

@@ -212,9 +212,12 @@ impl Replica {
             }
             Message::Named { store, at } => self.core.on_named(store, at),
             Message::Removed { committed } => self.core.on_removed(committed, effects),
-            Message::Watermark(seen) if self.core.is_older_than(seen) => {
-                self.elect(now, election::Input::TermSeen(seen.term), effects);
-                self.core.on_rollback(now, from, seen, effects);
+            Message::Watermark(seen) => {
+                if self.core.is_older_than(seen) {
+                    self.elect(now, election::Input::TermSeen(seen.term), effects);
+                    self.core.on_rollback(now, from, seen, effects);
+                }
+                self.core.note_watermark(from, seen);
             }
             // The driver reports `RolledBack` to the operator.
             _ => {}

@@ -62,7 +62,25 @@ const fn precedes(time_us: u64, other_us: u64) -> bool {
     time_us.saturating_add(CLOCK_TOLERANCE_US) <= other_us
 }
 
+/// Returns the two readings in ascending order, and the time according to the host's uptime if that matches one. After
+/// a reboot, or on another host, it does so only by chance.
+fn readings_us(source: &dyn TimeSource, stored: &Watermarks) -> (Vec<u64>, Option<u64>) {
+    let host_us = source.host_us();
+    let with_offset_us =
+        host_us.saturating_add_signed(stored.clock_ahead_s.saturating_mul(1_000_000));
+    let readings_us = vec![host_us.min(with_offset_us), host_us.max(with_offset_us)];
+    let by_uptime_us = Some(stored.booted_us.saturating_add(source.boot_time().0)).filter(|us| {
+        stored.booted_us > 0 && readings_us.iter().any(|it| it.abs_diff(*us) < CLOCK_TOLERANCE_US)
+    });
+    (readings_us, by_uptime_us)
+}
+
 impl Clock {
+    /// Whether the host's uptime shows that it has not rebooted since these times were stored.
+    pub fn is_same_boot(&self, stored: &Watermarks) -> bool {
+        readings_us(&*self.source, stored).1.is_some()
+    }
+
     /// Continues from what an earlier run has stored. `log_time_us` is the newest timestamp in the log.
     pub fn restore(&self, stored: &Watermarks, log_time_us: u64) {
         self.resume(stored.last_ran_us, log_time_us);
@@ -71,14 +89,7 @@ impl Clock {
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
 
         let host_us = source.host_us();
-        let with_offset_us = host_us.saturating_add_signed(offset_us);
-        let mut readings_us = vec![host_us.min(with_offset_us), host_us.max(with_offset_us)];
-        // After a reboot, or on another host, this matches a reading only by chance.
-        let by_uptime_us =
-            Some(stored.booted_us.saturating_add(source.boot_time().0)).filter(|us| {
-                stored.booted_us > 0
-                    && readings_us.iter().any(|it| it.abs_diff(*us) < CLOCK_TOLERANCE_US)
-            });
+        let (mut readings_us, by_uptime_us) = readings_us(source, stored);
         // Release 0.2.0 stored no time.
         let last_ran_us = if stored.last_ran_us > 0 { stored.last_ran_us } else { log_time_us };
         let floor_us = by_uptime_us.unwrap_or(last_ran_us);
@@ -107,7 +118,7 @@ impl Clock {
     /// The most likely time, for comparisons with clocks outside the cluster. Nothing may expire by it.
     pub fn estimate_us(&self) -> u64 {
         let estimate = self.inner().restart_gap.as_ref().and_then(|gap| gap.estimate);
-        estimate.map_or_else(|| self.cluster_time_us(), |time| time.us(&*self.source))
+        estimate.map_or_else(|| self.unconfirmed_us(), |time| time.us(&*self.source))
     }
 
     /// Receives the time of another voter that has a gap too. Timestamps follow the earlier of the two, and so must the

@@ -56,7 +56,7 @@ impl<H: Host> Node<H> {
         self.update_broadcast_peers();
         let clock_ahead_s = self.shared.clock.median_ahead_s();
         self.watermarks.record_times(&self.shared.clock);
-        self.watermarks.record_own(self.replica.watermark(), clock_ahead_s);
+        self.watermarks.record_own(&self.replica, clock_ahead_s);
         self.watermarks.store_if_due(|watermarks| self.host.store_watermarks(watermarks));
         // Sharing lowers the number of entries, but not the load.
         self.load.sample(Index(self.view.commit.0 + self.shared.applier.further_commands()));

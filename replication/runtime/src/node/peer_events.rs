@@ -50,6 +50,11 @@ impl<H: Host> Node<H> {
         }
     }
 
+    /// Tells a peer how much its disk has held.
+    pub(super) fn greet(&mut self, peer: VoterId) {
+        self.host.send(peer, Lane::Control, Packet::Core(self.watermarks.greeting(peer)));
+    }
+
     fn on_packet(&mut self, from: VoterId, packet: Packet) {
         match packet {
             Packet::Core(message) => self.on_message(from, message),
@@ -82,6 +87,10 @@ impl<H: Host> Node<H> {
         // A peer begins every link with a comparison of the histories.
         if matches!(message, Message::Lineage(report) if report.needs_reply) {
             self.remove_guest_source(from.node);
+            // A guest's link causes no event.
+            if !self.shared.reports.connected_peers().contains(&from) {
+                self.greet(from);
+            }
         }
         self.has_leader_contact |= self.view.leader == Some(from.node);
         log_rollback(from.node, &message);
@@ -101,9 +110,7 @@ impl<H: Host> Node<H> {
         match event {
             LinkEvent::Up(voter) => {
                 // The greeting must precede any vote request to this peer.
-                if let Some(greeting) = self.watermarks.greeting(voter) {
-                    self.host.send(voter, Lane::Control, Packet::Core(greeting));
-                }
+                self.greet(voter);
                 // The core would otherwise send entries from its cache that were purged a moment ago.
                 self.report_purge();
                 self.shared.reports.connected(voter);

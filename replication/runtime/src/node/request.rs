@@ -57,6 +57,11 @@ pub enum Request<O> {
         /// Whether to end the drain instead.
         undo: bool,
     },
+    /// Ends the wait for peers after a reboot.
+    ContinueAlone {
+        /// Receives whether the node was waiting.
+        responder: oneshot::Sender<bool>,
+    },
     /// Makes a leader append a checkpoint entry now.
     Checkpoint,
     /// Transfers leadership and stops accepting proposals.
@@ -85,6 +90,16 @@ impl<H: Host> Node<H> {
                 self.push_in_order(Input::Reconfigure { id, change });
             }
             Request::Drain { node, undo } => self.push_in_order(Input::Drain { node, undo }),
+            Request::ContinueAlone { responder } => {
+                let was_waiting = self.replica.continue_alone();
+                if was_waiting {
+                    tracing::warn!(
+                        "continuing without the other nodes, as the operator has requested"
+                    );
+                    self.push_input(Input::Wake);
+                }
+                deliver(responder, was_waiting);
+            }
             Request::Leave => {
                 self.held_proposals.extend([], Pace::Now, &mut self.open_batch);
                 self.push_in_order(Input::Shutdown);

@@ -1,7 +1,7 @@
 //! Tracks the peers' watermarks and this node's commit index, and persists them periodically.
 
 use election::{Index, NodeId, VoterId};
-use replication::{Message, Watermark, Watermarks};
+use replication::{Message, Replica, Watermark, Watermarks};
 
 use crate::clock::Clock;
 
@@ -23,13 +23,14 @@ pub(super) struct WatermarkStore {
 }
 
 impl WatermarkStore {
-    pub(super) const fn new(watermarks: Watermarks) -> Self {
+    pub(super) const fn new(mut watermarks: Watermarks) -> Self {
+        watermarks.predates_own = false;
         Self { watermarks, has_changed: false, intervals_since_write: 0, stored_time_us: 0 }
     }
 
-    /// Returns the greeting for a peer: the last known watermark of its store.
-    pub(super) fn greeting(&self, peer: VoterId) -> Option<Message> {
-        self.watermarks.of(peer).map(Message::Watermark)
+    /// Returns the greeting for a peer: the last known watermark of its store. An empty one says that nothing is known.
+    pub(super) fn greeting(&self, peer: VoterId) -> Message {
+        Message::Watermark(self.watermarks.of(peer).unwrap_or_default())
     }
 
     pub(super) fn merge(&mut self, from: VoterId, watermark: Watermark) {
@@ -57,7 +58,15 @@ impl WatermarkStore {
     }
 
     /// Records this node's watermark.
-    pub(super) fn record_own(&mut self, own: Watermark, clock_ahead_s: Option<i64>) {
+    pub(super) fn record_own(&mut self, replica: &Replica, clock_ahead_s: Option<i64>) {
+        let (own, checked) = (replica.watermark(), replica.checked_watermark());
+        if checked.is_some() && checked != self.watermarks.own {
+            // Until the first write, a crash would count as a reboot.
+            if self.watermarks.own.is_none() {
+                self.intervals_since_write = WRITE_EVERY;
+            }
+            (self.watermarks.own, self.has_changed) = (checked, true);
+        }
         let clock_ahead_s = clock_ahead_s.unwrap_or(self.watermarks.clock_ahead_s);
         // Correct clocks differ by less than this, so smaller changes are ignored.
         if clock_ahead_s.abs_diff(self.watermarks.clock_ahead_s) > CLOCKS_DIFFER_S {

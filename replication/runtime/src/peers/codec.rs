@@ -56,7 +56,8 @@ fn optional(
     codec.field(&mut extension.storage)?;
     // Release 0.5.0 ends here.
     codec.field(&mut extension.check)?;
-    codec.field(&mut extension.clock_doubt)?;
+    // Only release 0.6.0 has set this field, its doubt about the clock.
+    codec.field(&mut None::<[String; 3]>)?;
     codec.field(&mut extension.runtime_level)?;
     codec.field(&mut volatile.unverified)?;
     codec.field(&mut volatile.host_us)?;
@@ -66,7 +67,9 @@ fn optional(
     codec.field(&mut extension.bytes_to_free)?;
     // Release 0.7.0 ends here.
     codec.field(&mut extension.is_disputed)?;
-    codec.field(&mut extension.rolled_back)
+    codec.field(&mut extension.rolled_back)?;
+    // Release 0.8.0 ends here.
+    codec.field(&mut extension.wait)
 }
 
 struct Encoder(Vec<u8>);

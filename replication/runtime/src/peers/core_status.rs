@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use election::{Index, NodeId, Term};
-use replication::{ClusterConfig, DiskSpace, Member, Replica, Role};
+use replication::{Awaited, ClusterConfig, DiskSpace, Member, Replica, Role};
 
 use super::storage::ClusterStorage;
 
@@ -30,6 +30,8 @@ pub struct CoreStatus {
     pub stuck: Option<&'static str>,
     /// A majority of the voters has another state, so this node's may be wrong.
     pub is_outvoted: bool,
+    /// The peers that must confirm this node's disk after a reboot.
+    pub awaited: Option<Awaited>,
     /// The node is shutting down, and the others can continue without it.
     pub may_shut_down: bool,
     /// Set while the cluster is down, with instructions for restoring it.
@@ -54,6 +56,7 @@ impl CoreStatus {
             storage: ClusterStorage::default(),
             stuck: None,
             is_outvoted: false,
+            awaited: replica.awaited(),
             may_shut_down: false,
             down: None,
         }
@@ -76,11 +79,18 @@ impl CoreStatus {
 
     /// The reason why this node can serve neither writes nor linearizable reads, if it knows one.
     pub fn outage(&self) -> Option<Arc<str>> {
-        self.down.clone().or_else(|| self.stuck.or_else(|| self.distrust()).map(Arc::from))
+        self.down.clone().or_else(|| self.stuck.or_else(|| self.difference()).map(Arc::from))
     }
 
     /// The reason why not even a stale read should use this node's state, if there is one.
-    pub fn distrust(&self) -> Option<&'static str> {
+    pub fn distrust(&self) -> Option<Arc<str>> {
+        let unchecked = "this node waits for the others to confirm that its disk is no older copy";
+        let wait =
+            self.awaited.as_ref().map(|_| self.down.clone().unwrap_or_else(|| unchecked.into()));
+        wait.or_else(|| self.difference().map(Arc::from))
+    }
+
+    fn difference(&self) -> Option<&'static str> {
         self.is_outvoted
             .then_some("this node's state differs from that of most voters, so use another node")
     }

@@ -43,6 +43,13 @@ pub enum VotingMode {
     Solo,
 }
 
+/// The members that have yet to confirm a node's disk after a reboot, and the number of them that it needs.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub struct PeerWait {
+    pub nodes: Vec<u64>,
+    pub count: usize,
+}
+
 /// This node's current view of the voters.
 #[derive(Clone, Debug)]
 pub struct VoterView {
@@ -77,6 +84,8 @@ pub struct VoterView {
     pub lost_disks: Vec<u64>,
     /// The reachable node with the most data.
     pub best_copy: Option<u64>,
+    /// The nodes that take no part in elections until their peers have confirmed their disks.
+    pub waits: BTreeMap<u64, PeerWait>,
     /// Fence commands whose last run failed.
     pub failed_fences: Vec<FailedFence>,
     pub problems: Vec<NodeProblem>,
@@ -97,6 +106,8 @@ pub struct ClusterHealth {
     pub needs: Vec<Vec<u64>>,
     /// No leader can be elected without a disk that is lost.
     pub needs_recovery: bool,
+    /// The voters whose wait for their peers keeps the cluster down.
+    pub waiting: Vec<u64>,
 }
 
 impl ClusterHealth {
@@ -110,9 +121,14 @@ impl ClusterHealth {
         let set = |nodes: &Vec<u64>| {
             Vec::from_iter(nodes.iter().map(|node| format!("node {node}"))).join(" and ")
         };
+        let start = Vec::from_iter(self.needs.iter().map(set)).join(", or ");
+        if self.waiting.is_empty() {
+            return format!("the cluster is down: start {start}");
+        }
+        let waiting = set(&self.waiting);
         format!(
-            "the cluster is down: start {}",
-            Vec::from_iter(self.needs.iter().map(set)).join(", or ")
+            "the cluster is down: after a reboot, the others must confirm that the disk of {waiting} is no older copy. \
+             Start {start}. If they are lost, or no disk was restored, call `continue_alone` on {waiting}"
         )
     }
 }
@@ -167,12 +183,13 @@ impl VoterView {
             ready_in_s: None,
             needs: self.needs(),
             needs_recovery: false,
+            waiting: self.waiting(),
         };
         // Starting a node does not bring its lost disk back.
         let is_intact = |set: &Vec<u64>| !set.iter().any(|node| self.lost_disks.contains(node));
         if health.needs.iter().any(is_intact) {
             health.needs.retain(is_intact);
-        } else {
+        } else if health.waiting.is_empty() {
             health.needs_recovery = !health.needs.is_empty() && self.fences_lost_disk().is_none();
         }
         health.ready_in_s = self.ready_in_s(&health);
@@ -210,6 +227,7 @@ impl VoterView {
             |problem: &NodeProblem| problem.node == node && problem.cause == Cause::Disk;
         // A node with a damaged log does not campaign, and may refuse its vote.
         !self.corrupt.contains(&node)
+            && !self.waits.contains_key(&node)
             && !self.full.contains(&node)
             && !self.problems.iter().any(is_stalled)
     }
@@ -302,8 +320,23 @@ impl VoterView {
         is_due.then(|| (due + REMOVAL_MS).saturating_sub(last).div_ceil(1_000).max(1))
     }
 
+    /// Returns the voters that wait for their peers, if nothing else keeps the cluster from electing a leader.
+    fn waiting(&self) -> Vec<u64> {
+        if self.waits.is_empty() || self.leader.is_some() {
+            return Vec::new();
+        }
+        let responsive = self.responsive_within(DOWN_MS);
+        let (waiting, ready): (Vec<u64>, Vec<u64>) =
+            responsive.iter().partition(|node| self.waits.contains_key(node));
+        let is_cause = self.can_continue(&responsive) && !self.can_continue(&ready);
+        if is_cause { waiting } else { Vec::new() }
+    }
+
     /// Returns the sets of nodes to start. Empty if the running nodes can recover by themselves.
     pub fn needs(&self) -> Vec<Vec<u64>> {
+        if let Some(wait) = self.waiting().first().and_then(|node| self.waits.get(node)) {
+            return smallest(&wait.nodes, |started| started.len() >= wait.count);
+        }
         let responsive = self.responsive_within(DOWN_MS);
         let down_voters =
             self.voting.voters.iter().copied().filter(|node| !responsive.contains(node));

@@ -10,7 +10,7 @@ use super::{
 use crate::{datadir::free_space::FreeSpace, testkit};
 
 /// The empty fields that follow those of release 0.6.0.
-const SINCE_0_6: [u8; 7] = [0; 7];
+const SINCE_0_6: [u8; 8] = [0; 8];
 
 fn report() -> Report {
     Report {

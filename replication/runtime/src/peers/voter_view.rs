@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     CoreStatus, PeerRecord, Report, ReportedDiskSpace, Reports,
     failover::failed_fences,
-    health::{DOWN_MS, SILENT_MS, VoterView, Voting, VotingMode},
+    health::{DOWN_MS, PeerWait, SILENT_MS, VoterView, Voting, VotingMode},
     is_other_store,
     problems::{self, NodeProblem},
     reported,
@@ -179,6 +179,7 @@ impl Reports {
             is_informed: true,
             lost_disks: lost_disks.iter().map(|(node, _)| *node).collect(),
             best_copy: None,
+            waits: self.waits(nodes),
             problems: self.problems(nodes),
             failed_fences: failed_fences(nodes, &view.config),
         };
@@ -218,6 +219,13 @@ impl Reports {
         voter_view.down = self.down(nodes, view, &voter_view);
         voter_view.is_informed = !view.is_joining || voter_view.leader.is_some() || is_lost;
         voter_view.with_change(nodes, view)
+    }
+
+    /// Returns the nodes that wait for their peers. This node first gives those a moment to connect.
+    fn waits(&self, nodes: &BTreeMap<NodeId, PeerRecord>) -> BTreeMap<u64, PeerWait> {
+        let is_starting = self.without_slack(self.ms_since(self.started)) < DOWN_MS;
+        let nodes = nodes.iter().filter(|(node, _)| **node != self.me || !is_starting);
+        nodes.filter_map(|(node, record)| Some((node.0, record.wait()?.clone()))).collect()
     }
 
     /// Returns the voters that run on a different store than the configuration names, or have stopped on an older copy
@@ -289,6 +297,10 @@ impl Reports {
 }
 
 impl PeerRecord {
+    pub(super) fn wait(&self) -> Option<&PeerWait> {
+        self.report.as_ref()?.0.extension.wait.as_ref()
+    }
+
     /// Returns the node's last voter information and when it arrived.
     fn votes(&self) -> Option<(&Votes, Micros)> {
         let (report, when) = self.report.as_ref()?;

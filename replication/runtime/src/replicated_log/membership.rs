@@ -175,6 +175,21 @@ impl<S: StateMachine> ReplicatedLog<S> {
         Err(ChangeError::NoAnswer(node))
     }
 
+    /// Lets this node lead without hearing from the others. Returns false if it was not waiting for them.
+    ///
+    /// When failures have left so few voters that they are no majority of the members, a restored disk could overrule
+    /// the intact ones. After a reboot, such a voter therefore waits until a majority has confirmed that its directory
+    /// is no older copy, and [`Status::outage`](crate::Status::outage) says so. Call this only if an operator knows that
+    /// the others are lost, or that the directory was not restored. An older copy would fork the history.
+    ///
+    /// # Errors
+    /// The node is busy or has stopped.
+    pub async fn continue_alone(&self) -> Result<bool, ChangeError> {
+        let response = self.try_request(|responder| Request::ContinueAlone { responder });
+        let response = response.map_err(ChangeError::Refused)?;
+        response.await.map_err(|_stopped| ChangeError::Refused(ProposeError::Draining))
+    }
+
     /// Keeps the feature level from rising, so that an upgrade can still be rolled back after the last node, or with
     /// `false` releases it. The hold survives restarts. This waits until the reachable members have stored it.
     ///

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     setup::{Setup, Tuning, timing},
-    threads::{DatabaseSpace, Deployment, memory::HostMemory},
+    threads::{DatabaseSpace, Deployment, boot_record, memory::HostMemory},
 };
 
 /// The lowest feature level. The levels below it lack fork detection.
@@ -33,6 +33,10 @@ const QUEUED_REQUESTS_MAX: usize = 4_096;
 pub struct Options {
     /// The directory from [`create_cluster`](super::create_cluster) or [`create_node`](super::create_node).
     pub directory: PathBuf,
+    /// The directory for a small file that tells a restart from a reboot: see
+    /// [`continue_alone`](crate::ReplicatedLog::continue_alone). It must outlast the process, and must not be part of a
+    /// copy of `directory`. The default is below `$RUNTIME_DIRECTORY`, or else below the temporary directory.
+    pub runtime_directory: PathBuf,
     /// The UDP address to listen on. The default is the node's address if that is an IP address, and otherwise its port
     /// on all IPv4 interfaces.
     pub listen: Option<SocketAddr>,
@@ -71,6 +75,7 @@ impl Options {
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self {
             directory: directory.into(),
+            runtime_directory: boot_record::default_directory(),
             listen: None,
             seeds: Vec::new(),
             level: LEVEL_MIN,
@@ -189,6 +194,7 @@ impl Options {
             || SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port(&identity.address).unwrap_or(0));
         let deployment = Deployment {
             data_dir: self.directory,
+            runtime_dir: self.runtime_directory,
             listen: self.listen.or_else(|| identity.address.parse().ok()).unwrap_or_else(any),
             tls: identity.tls(),
             reserve_bytes: self.reserve_bytes,

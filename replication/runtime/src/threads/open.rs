@@ -8,11 +8,13 @@ use std::{
 };
 
 use election::StoreId;
-use replication::Watermarks;
+use replication::{Watermark, Watermarks};
 use wal::{Archive, RealIo};
 
 use super::{
-    Deployment, fsync_check, random_u128,
+    Deployment,
+    boot_record::BootRecord,
+    fsync_check, random_u128,
     timed_io::{SyncTimes, TimedIo},
 };
 use crate::{
@@ -44,6 +46,7 @@ pub(crate) struct Booted<S> {
     /// The liveness lock. `None` if the disk is too full to create it.
     pub(super) lock: Option<LivenessLock>,
     pub(super) watermarks: (Option<WatermarkFile>, Watermarks),
+    pub(super) boot_record: Option<BootRecord>,
 }
 
 impl Opened {
@@ -91,9 +94,24 @@ impl Opened {
             );
         }
         let lock = acquire_liveness_lock(data_dir, loaded.me().store)?;
-        let watermarks = open_watermarks(data_dir);
-        loaded.restore_clock(&clock, &watermarks.1);
-        Ok(Booted { loaded, clock, deployment, sync_times, lock, watermarks })
+        let (file, mut stored) = open_watermarks(data_dir);
+        let boot_record = BootRecord::new(&deployment.runtime_dir, loaded.me().store);
+        // The upgrade of the last node from a release without boot records must not make it wait.
+        let is_upgrade = stored.predates_own && clock.is_same_boot(&stored);
+        stored.own = boot_record
+            .as_ref()
+            .and_then(BootRecord::read)
+            .or_else(|| is_upgrade.then(Watermark::default));
+        loaded.restore_clock(&clock, &stored);
+        Ok(Booted {
+            loaded,
+            clock,
+            deployment,
+            sync_times,
+            lock,
+            watermarks: (file, stored),
+            boot_record,
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! The thread that writes the file `SEEN`.
+//! The thread that writes the file `SEEN`, and the boot record.
 
 use std::{
     io,
@@ -8,20 +8,34 @@ use std::{
 
 use replication::Watermarks;
 
+use super::boot_record::BootRecord;
 use crate::datadir::peer_watermarks::WatermarkFile;
 
-/// The thread and its queue of one state. It is `None` if there is no file.
+/// The thread and its queue of one state. It is `None` if the thread could not be started.
 #[derive(Debug)]
 pub(super) struct WatermarkWriter(Option<(SyncSender<Watermarks>, JoinHandle<()>)>);
 
 impl WatermarkWriter {
-    pub(super) fn start(file: Option<WatermarkFile>) -> Self {
-        let Some(mut file) = file else { return Self(None) };
+    pub(super) fn start(mut file: Option<WatermarkFile>, record: Option<BootRecord>) -> Self {
         let (states, updates) = sync_channel::<Watermarks>(1);
         let write = move || {
-            if let Some(error) = updates.iter().find_map(|watermarks| file.write(&watermarks).err())
-            {
-                log_write_failure(&error);
+            let mut was_failing = false;
+            for watermarks in updates {
+                if let Some((record, own)) = record.as_ref().zip(watermarks.own) {
+                    let result = record.write(own);
+                    if let (Err(error), false) = (&result, was_failing) {
+                        tracing::warn!(
+                            %error,
+                            directory = %record.directory().display(),
+                            "cannot write the boot record, so a restart counts as a reboot: set RUNTIME_DIRECTORY to \
+                             a writable directory"
+                        );
+                    }
+                    was_failing = result.is_err();
+                }
+                file.take_if(|file| {
+                    file.write(&watermarks).inspect_err(log_write_failure).is_err()
+                });
             }
         };
         let thread = thread::Builder::new().name("seen".to_owned()).spawn(write);
@@ -36,7 +50,6 @@ impl WatermarkWriter {
     /// Writes the file a final time, and waits for that.
     pub(super) fn close(self, watermarks: Watermarks) {
         let Some((states, thread)) = self.0 else { return };
-        // A failed writer has already logged its error.
         drop(states.send(watermarks));
         drop(states);
         drop(thread.join());
