@@ -314,9 +314,10 @@ impl Team {
         for (user, token) in self.non_members() {
             let (mut socket, _) = self.node.follow(token, Some("0")).await;
             let mut frames = frames_so_far(&self.node, &mut socket, user).await;
-            // Only a channel that is private by then loses the bot together with its manager.
+            // Only a channel that is private by then loses the bots together with their manager.
             frames.retain(|it| {
-                it["cursor"] != self.manager_left || (user != "robot" && it["user"] != "robot")
+                let is_about_bot = user == "robot" || it["user"] == "robot" || it["user"] == "ci";
+                it["cursor"] != self.manager_left || !is_about_bot
             });
             let frames = frames.into_iter().map(|frame| format!("{user}: {}", normalized(frame)));
             seen.entry("frames".to_owned()).or_default().extend(frames);
