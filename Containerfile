@@ -16,6 +16,9 @@ COPY --from=builder /rootfs/ /
 ENV PATH=/usr/bin HOME=/var/lib/holdfast HOLDFAST_CONFIG=/var/lib/holdfast/chatctl.toml
 USER 65532:65532
 VOLUME /var/lib/holdfast
+# A file that tells a restart from a reboot. It must outlast the process, and be in no copy of the data.
+ENV RUNTIME_DIRECTORY=/run/holdfast
+VOLUME /run/holdfast
 EXPOSE 7410/udp 7411/tcp
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s CMD ["/usr/bin/holdfast", "health"]
 ENTRYPOINT ["/usr/bin/holdfast"]

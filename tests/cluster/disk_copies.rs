@@ -109,7 +109,7 @@ async fn restoring_older_snapshots_loses_nothing() {
     cluster.kill_all(&[1, 2, 3]);
     restore_snapshot(&cluster, 1, &snapshot(1));
     restore_snapshot(&cluster, 2, &snapshot(2));
-    // The manual's order. Otherwise the restored majority may elect a leader before node 3 has started, and fork.
+    // Otherwise the restored majority, which has seen nothing newer, may elect a leader and fork.
     let outages = |cluster: &Cluster| cluster.log(3).matches("chat is down").count();
     let before = outages(&cluster);
     cluster.spawn(3);

@@ -29,6 +29,7 @@ use crate::{
     PROGRAMS,
     disk_copies::{WATERMARKS_PERSISTED, copy, restore_snapshot},
     membership::OwnerCli,
+    reboots::continue_alone,
 };
 
 /// Messages that each history gets after the fork.
@@ -98,7 +99,7 @@ async fn pair(
 }
 
 /// Forks the history: an armed pair acknowledges messages to `lost_to`, then its designated survivor is restored
-/// from an earlier snapshot and started alone.
+/// from an earlier snapshot, started alone, and wrongly told to continue.
 async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
     let cluster = Cluster::init(PROGRAMS, 3);
     cluster.configure(SETTINGS);
@@ -118,6 +119,7 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
 
     restore_snapshot(&cluster, restored, &snapshot);
     cluster.spawn(restored);
+    assert!(continue_alone(&cluster, restored).contains("no longer waits"));
     cluster.ready(restored).await;
     let owner = cluster.client_with(&[restored], owner.token());
     send_all(&owner, "#general", "public").await;

@@ -36,6 +36,7 @@
 //! - `reads`: read-your-writes on any node, and stale reads without a quorum
 //! - `recover`: a new cluster from one node's disk after the others are permanently lost
 //! - `registration`: a new team requires invites, and every invite token works as an argument
+//! - `rescue`: a locked-out owner gets back in with a link from a member's host
 //! - `revocation`: channel deletion and link revocation across an upgrade, a failover and a restore
 //! - `scheduled`: user groups, announcements and scheduled messages, through a failover and a restore
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
@@ -92,9 +93,11 @@ mod presence;
 mod prompts;
 mod purged_logs;
 mod reads;
+mod reboots;
 mod recover;
 mod registration;
 #[cfg(target_os = "linux")]
+mod rescue;
 mod revocation;
 mod scheduled;
 mod secret_search;

@@ -3,6 +3,7 @@
 pub(crate) mod args;
 pub(crate) mod certs;
 pub(crate) mod container;
+pub(crate) mod continue_alone;
 pub(crate) mod dev;
 pub(crate) mod health;
 mod help;
@@ -17,6 +18,7 @@ pub(crate) mod offsite;
 pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;
+pub(crate) mod rescue;
 pub(crate) mod restore;
 pub(crate) mod restored_access;
 pub(crate) mod seal;

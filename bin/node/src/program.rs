@@ -81,11 +81,10 @@ fn command(cli: Cli) -> Result<(), NodeError> {
         (None, Some(Command::Wal(command))) => cli::wal::command(&command),
         (None, Some(Command::Restore(args))) => print(&restore::command(&args)?),
         (None, Some(Command::Recover(args))) => recover::command(&args),
+        (None, Some(Command::ContinueAlone(args))) => print(&cli::continue_alone::command(&args)?),
         (None, Some(Command::Salvage(args))) => print(&recover::salvage::command(&args)?),
         (None, Some(Command::ClearFork(args))) => print(&recover::salvage::clear_fork(&args)?),
-        (None, Some(Command::SecondFactor(command))) => {
-            print(&cli::second_factor::command(&command)?)
-        }
+        (None, Some(Command::Rescue(args))) => cli::rescue::command(&args),
         (None, Some(Command::Install(args))) => print(&install::command(&args)?),
         (None, Some(Command::Container(args))) => container::command(&args),
         (None, Some(Command::Health(args))) => print(&health::command(&args)?),

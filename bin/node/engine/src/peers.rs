@@ -43,7 +43,9 @@ pub(crate) fn cluster_status(
         .fold(view.commit.0, u64::max);
     let health = voters.health();
     let summary = with_warning(health_summary::summary(&health, &voters), &forks);
-    let ClusterHealth { serves, copies, survives, ready_in_s, needs, needs_recovery, .. } = health;
+    let ClusterHealth {
+        serves, copies, survives, ready_in_s, needs, needs_recovery, waiting, ..
+    } = health;
     let nodes = members.iter().map(|MemberOverview { member, report, level, .. }| NodeView {
         part: membership(&view.config, &voters, member),
         host_us: report.as_ref().and_then(|_| reports.host_us(member.node)),
@@ -64,6 +66,7 @@ pub(crate) fn cluster_status(
         serves,
         needs,
         needs_recovery,
+        waiting,
         copies,
         summary,
         forks,
@@ -75,7 +78,6 @@ pub(crate) fn cluster_status(
         highest_node_id: None,
         offsite: None,
         times_stand: None,
-        uncertain_since: None,
         expiry_delay_s: None,
         clock_difference_s: None,
         public: None,
@@ -150,7 +152,6 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         client: member.client.clone(),
         fence: failover.and_then(|failover| failover.fence.clone()),
         clock_gap: failover.and_then(|failover| failover.clock_gap.clone()),
-        clock_doubt: report.and_then(|report| report.extension.clock_doubt.clone()),
         seal_key: report.and_then(|report| report.extension.key_id.as_ref()).map(key_name),
         links: links.map(LinksReport::views).unwrap_or_default(),
         fsync_ms: links.and_then(|links| links.fsync_us).map(|us| us as f64 / 1e3),

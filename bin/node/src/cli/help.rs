@@ -8,7 +8,16 @@ const TASKS: [(&str, &[&str]); 5] = [
     ("Manual setup and container", &["init", "install", "certs", "container"]),
     (
         "Check and repair",
-        &["health", "restore", "recover", "wal", "salvage", "clear-fork", "second-factor"],
+        &[
+            "health",
+            "continue-alone",
+            "restore",
+            "recover",
+            "wal",
+            "salvage",
+            "clear-fork",
+            "second-factor",
+        ],
     ),
     ("Documentation", &["man", "completions", "help"]),
 ];

@@ -1,8 +1,8 @@
 //! Starts, signals and waits for the node processes of a test cluster.
 
 use std::{
-    fs::File,
-    path::Path,
+    fs::{self, File},
+    path::{Path, PathBuf},
     process::{Child, Stdio},
     thread,
     time::{Duration, Instant},
@@ -34,6 +34,7 @@ impl Cluster {
         let level = process.level.map(|level| (FEATURE_LEVEL_VAR, level.to_string()));
         let mut command = hosts::command(self.process(id).host.as_deref(), programs.node);
         command
+            .env("RUNTIME_DIRECTORY", self.runtime_dir(id))
             .envs(level)
             .envs(self.clock(id))
             .envs(self.load_fault())
@@ -45,6 +46,20 @@ impl Cluster {
         // Several tests may share a cluster, so the node must outlive the thread that starts it.
         let child = kill_on_exit::start(command).expect("the node's process starts");
         self.process(id).child = Some(child);
+    }
+
+    fn runtime_dir(&self, id: u64) -> PathBuf {
+        self.dir().with_file_name(format!("run-{id}"))
+    }
+
+    /// Makes a stopped node's next start the first after a reboot of its host.
+    ///
+    /// # Panics
+    /// When the node is running.
+    pub fn reboot(&self, id: u64) {
+        assert!(!self.is_started(id), "node {id} is running");
+        // A node that has never had a peer has no such directory.
+        drop(fs::remove_dir_all(self.runtime_dir(id)));
     }
 
     /// Kills a node with SIGKILL and waits for it to exit.

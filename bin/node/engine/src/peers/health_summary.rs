@@ -29,7 +29,22 @@ fn recovery(VoterView { down, lost_disks, best_copy, .. }: &VoterView) -> String
     ))
 }
 
+/// Describes voters that wait for their peers after a reboot.
+fn wait(ClusterHealth { waiting, needs, .. }: &ClusterHealth, voter_view: &VoterView) -> String {
+    let (waits, disk) =
+        if waiting.len() == 1 { ("waits", "its disk is") } else { ("wait", "their disks are") };
+    let stopped = named(needs).into_iter().filter(|node| voter_view.down.contains(node));
+    site().awaits_peers(waiting, &Vec::from_iter(stopped), None).after(format_args!(
+        "chat is down: after a reboot, {} {waits} for {} to confirm that {disk} no older copy",
+        nodes(waiting, "and"),
+        alternatives(needs)
+    ))
+}
+
 fn availability(health: &ClusterHealth, voter_view: &VoterView) -> String {
+    if !health.waiting.is_empty() {
+        return wait(health, voter_view);
+    }
     if health.needs_recovery {
         return recovery(voter_view);
     }

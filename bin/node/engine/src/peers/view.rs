@@ -12,7 +12,7 @@ use super::{
     acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate, findings::NodeFinding,
     offsite::OffsiteStatus,
 };
-use crate::clock::{ClockDoubt, ClockGap, FrozenTimestamps};
+use crate::clock::{ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.
 #[derive(Clone, Debug, Default, Serialize, utoipa::ToSchema)]
@@ -53,6 +53,9 @@ pub struct ClusterView {
     /// Chat is down and a lost disk is needed to elect a leader: see `holdfast recover`. Absent otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_recovery: bool,
+    /// The voters whose wait for their peers keeps chat down. Clients get them in the steps of the outage.
+    #[serde(skip)]
+    pub waiting: Vec<u64>,
     /// The running node with the most data. Clients get it in the steps of a recovery.
     #[serde(skip)]
     pub best_copy: Option<u64>,
@@ -79,10 +82,6 @@ pub struct ClusterView {
     /// time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times_stand: Option<FrozenTimestamps>,
-    /// Later timestamps may be too early, so those messages do not expire and no undo period ends. Only release 0.6.0
-    /// begins that. It ends at feature level 17, or when an owner confirms the time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub uncertain_since: Option<String>,
     /// The seconds by which retention is overdue by the date, usually after a downtime. Absent while it is on time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expiry_delay_s: Option<u64>,
@@ -236,9 +235,6 @@ pub struct NodeView {
     /// Its host's clock, if it is reachable. Clients get a difference in a finding.
     #[serde(skip)]
     pub host_us: Option<u64>,
-    /// Only in release 0.6.0: present from its restart with a clock that was wrong, until the time is confirmed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub clock_doubt: Option<ClockDoubt>,
     /// The id of its seal key. Absent if it has none or is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seal_key: Option<String>,

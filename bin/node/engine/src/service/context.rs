@@ -178,7 +178,7 @@ impl RequestContext {
         freshness: Freshness,
     ) -> Result<(Caller, Self), ServiceError> {
         if let Some(reason) = self.service.inner.core.borrow().distrust() {
-            return Err(ReadError::Down(reason.into()).into());
+            return Err(ReadError::Down(reason).into());
         }
         match freshness {
             // Permissions are checked against the current state.

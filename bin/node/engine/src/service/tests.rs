@@ -47,6 +47,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         storage: Default::default(),
         stuck: None,
         is_outvoted: false,
+        awaited: None,
         may_shut_down,
         down,
     };

@@ -463,6 +463,9 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
     } else if route.path.starts_with("/v1/sso/") || route.path == "/v1/ldap/login" {
         let request = request(route.path);
         fixture.assert_rejected(route, request, 409, "sso_not_configured").await;
+    } else if route.path.ends_with("/continue-alone") {
+        // It exists for a node without a leader, so it refuses an account at once.
+        fixture.assert_rejected(route, request(route.path), 403, "host_only").await;
     } else if route.path != "/readyz" {
         // Readiness depends on the known leader, which the test harness does not clear.
         let started_at = std::time::Instant::now();

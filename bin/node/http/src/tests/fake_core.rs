@@ -24,9 +24,10 @@ use replicated_log::{
     ProposeFailure, ReplicatedLog,
     applier::Applier,
     check::StateCheck,
+    clock::{Clock as LogClock, TimeSource},
     peers::{CoreStatus, Reports, storage::ClusterStorage},
     setup::Tuning,
-    threads::broadcast::BroadcastRelay,
+    threads::{broadcast::BroadcastRelay, system_time::SystemTime},
 };
 use replication::{Change, ClusterConfig, DiskSpace, Member, Outcome, ProposeError, Role};
 use tempfile::TempDir;
@@ -57,6 +58,32 @@ pub(super) struct FakeCore {
     _dir: TempDir,
 }
 
+/// This machine's clocks without its time service, which would end the gaps that tests open.
+#[derive(Debug)]
+struct Unsynchronized(SystemTime);
+
+impl TimeSource for Unsynchronized {
+    fn monotonic(&self) -> election::Micros {
+        self.0.monotonic()
+    }
+
+    fn boot_time(&self) -> election::Micros {
+        self.0.boot_time()
+    }
+
+    fn host_us(&self) -> u64 {
+        self.0.host_us()
+    }
+
+    fn synchronized_us(&self) -> Option<u64> {
+        None
+    }
+
+    fn format(&self, time_us: u64) -> String {
+        self.0.format(time_us)
+    }
+}
+
 /// The requests that find no leader.
 #[derive(Debug, Default)]
 struct Leaderless {
@@ -70,7 +97,7 @@ pub(super) fn start(limits: &Limits) -> (Service, FakeCore) {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let store = test_log::store(dir.path(), &log);
-    let clock = Arc::new(Clock::start());
+    let clock = Arc::new(Clock::new(LogClock::new(Arc::new(Unsynchronized(SystemTime::start())))));
     let metrics = Metrics::new();
     let owner_token_hash = Some(token_hash(OWNER_TOKEN));
     let genesis = chat::Genesis { owner_token_hash, ..chat::Genesis::default() };
@@ -235,6 +262,7 @@ fn leader_status() -> CoreStatus {
         storage: ClusterStorage::default(),
         stuck: None,
         is_outvoted: false,
+        awaited: None,
     }
 }
 
@@ -301,6 +329,7 @@ async fn run_leader(
             }
             Request::Drain { .. } | Request::Checkpoint | Request::Leave => {}
             Request::ProposeAll { .. } => unreachable!("the server proposes single commands"),
+            Request::ContinueAlone { responder } => drop(responder.send(false)),
             Request::Stop => break,
         }
     }

@@ -36,6 +36,7 @@ fn majority(voters: u64, silent_ms: &[(u64, u64)]) -> VoterView {
         is_informed: true,
         lost_disks: Vec::new(),
         best_copy: None,
+        waits: BTreeMap::new(),
         problems: Vec::new(),
         failed_fences: Vec::new(),
     }
@@ -281,4 +282,31 @@ fn an_uncommitted_change_tolerates_only_what_both_configurations_do() {
 #[test]
 fn a_voter_with_a_damaged_log_is_not_relied_on() {
     assert_eq!(VoterView { corrupt: vec![3], ..majority(3, &[]) }.health().survives, [[3]]);
+}
+
+#[test]
+fn a_voter_that_waits_after_a_reboot_names_its_peers_and_the_command() {
+    let wait = |nodes: &[u64], count| replicated_log::peers::health::PeerWait {
+        nodes: nodes.to_vec(),
+        count,
+    };
+    let waits = BTreeMap::from([(3, wait(&[1, 2], 1))]);
+    let armed = silent(two(VotingMode::Armed { survivor: 3 }, &[]), &[(2, 9_000)]);
+    let waiting = VoterView { waits: waits.clone(), down: vec![1, 2], ..armed };
+    let (health, text) = (waiting.health(), summary(&waiting));
+    assert_eq!((health.needs, health.waiting), (vec![vec![1], vec![2]], vec![3]));
+    assert!(
+        text.starts_with("chat is down: after a reboot, node 3 waits for node 1 or 2 to confirm"),
+        "{text}"
+    );
+    assert!(text.contains("Start nodes 1 and 2") && text.contains(" continue-alone"), "{text}");
+    // A lost disk is no reason to recover from a backup, because the survivor can continue.
+    let health = VoterView { lost_disks: vec![1, 2], ..waiting }.health();
+    assert!(!health.needs_recovery && health.waiting == [3]);
+    // The command cannot help a node that needs the survivor's vote.
+    let other = silent(two(VotingMode::Armed { survivor: 2 }, &[]), &[(2, 9_000)]);
+    let health = VoterView { waits: waits.clone(), ..other }.health();
+    assert_eq!((health.needs, health.waiting), (vec![vec![2]], vec![]));
+    let serving = VoterView { waits, ..two(VotingMode::Armed { survivor: 3 }, &[]) }.health();
+    assert!(serving.serves && serving.survives.is_empty());
 }

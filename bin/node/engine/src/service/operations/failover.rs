@@ -1,4 +1,4 @@
-//! Operator actions around failover: reading the cluster settings, and fence drills.
+//! Operator actions around failover: reading the cluster settings, fence drills, and continuing alone.
 
 use std::sync::Arc;
 
@@ -7,7 +7,10 @@ use election::{Micros, NodeId};
 use replicated_log::threads::fence_command::DrillRunning;
 use replication::{Setting, Settings, Timing};
 
-use crate::service::{Caller, ChangeError, Kind, RequestContext, Service, ServiceError};
+use crate::{
+    program_name::PROGRAM,
+    service::{Caller, ChangeError, Kind, Operator, RequestContext, Service, ServiceError},
+};
 
 impl Service {
     /// The shortest `dead_after` or `solo_after` that the nodes' heartbeats support.
@@ -41,6 +44,19 @@ impl Service {
 }
 
 impl RequestContext {
+    /// Ends this node's wait for its peers after a reboot. Returns whether it was waiting.
+    ///
+    /// # Errors
+    /// The request is not from this host. An older copy of the disk would still accept revoked sessions.
+    pub async fn continue_alone(&self, operator: Operator) -> Result<bool, ServiceError> {
+        if let Operator::Account(_) = operator {
+            let hint = format!("run `{PROGRAM} continue-alone` on the node's host");
+            let message = "no account can end a node's wait for its peers";
+            return Err(ServiceError::new(Kind::Forbidden, "host_only", message, hint));
+        }
+        Ok(self.service.inner.log.continue_alone().await?)
+    }
+
     /// Returns the cluster settings and the smallest allowed delay in milliseconds. Owners and admins only.
     ///
     /// # Errors
