@@ -157,6 +157,8 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a fence command lied",
     "a checkpoint was transferred in the fork scenario",
     "a forked node stopped",
+    "a restored disk waited for its peers",
+    "an operator ended the wait for peers",
     "a database was reopened",
     "a chat was replayed",
     "a chat's checkpoint was disputed",

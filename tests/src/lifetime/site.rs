@@ -208,6 +208,7 @@ impl Site {
     /// Lets days pass, during which the hosts `off` have no power.
     pub(super) async fn pass_time(&mut self, days: u64, off: &[u64]) {
         self.cluster.kill_all(off);
+        off.iter().for_each(|id| self.cluster.reboot(*id));
         self.advance_clocks(days).await;
         for id in off {
             self.start(*id);

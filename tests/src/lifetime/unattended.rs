@@ -61,6 +61,7 @@ async fn chat_through_crash(site: &mut Site, team: &mut Team) {
     let traffic = team.start_traffic(site);
     sleep(CHAT_TIME).await;
     site.cluster.kill(id);
+    site.cluster.reboot(id);
     sleep(CHAT_TIME).await;
     site.start(id);
     site.settle().await;

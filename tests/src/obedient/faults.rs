@@ -23,6 +23,8 @@ pub enum Fault {
     RolledBack,
     /// The same for a copy that was made while its node was the last voter.
     LastVoterRolledBack,
+    /// The last voter's host reboots, while the others are off or lost.
+    LastVoterRebooted,
     /// A host is removed while it is off, another is invited, and the first returns with or without its data.
     Removed,
     /// The same for the newest host, which returns without its data. Then the invited host is lost.
@@ -51,15 +53,17 @@ pub enum Fault {
     LostQuorum,
 }
 
-/// The first five need a healthy cluster, and so come first.
-const ALL: [Fault; 15] = {
+/// The first six need a healthy cluster, and so come first.
+const ALL: [Fault; 16] = {
     use Fault::{
-        Damaged, Firewall, Flipped, FullDisk, LastVoterRolledBack, Lost, LostQuorum, Moved,
-        Removed, RolledBack, SlowDisk, Stopped, SuccessorLost, Wiped, WrongClock,
+        Damaged, Firewall, Flipped, FullDisk, LastVoterRebooted, LastVoterRolledBack, Lost,
+        LostQuorum, Moved, Removed, RolledBack, SlowDisk, Stopped, SuccessorLost, Wiped,
+        WrongClock,
     };
     [
         RolledBack,
         LastVoterRolledBack,
+        LastVoterRebooted,
         Removed,
         SuccessorLost,
         Flipped,
@@ -75,7 +79,7 @@ const ALL: [Fault; 15] = {
         LostQuorum,
     ]
 };
-const FIRST_ONLY: usize = 5;
+const FIRST_ONLY: usize = 6;
 
 impl FromStr for Fault {
     type Err = String;
@@ -110,10 +114,15 @@ impl Round {
     pub(super) async fn inject(&mut self, fault: Fault, spared: usize) {
         let wanted = self.hosts.filter(Host::is_wanted);
         let others = Vec::from_iter(wanted.iter().copied().filter(|host| *host != spared));
-        let may_hit_all = matches!(
-            fault,
-            Fault::Flipped | Fault::Stopped | Fault::WrongClock | Fault::FullDisk | Fault::SlowDisk
-        );
+        let may_hit_all = fault == Fault::LastVoterRebooted
+            || matches!(
+                fault,
+                Fault::Flipped
+                    | Fault::Stopped
+                    | Fault::WrongClock
+                    | Fault::FullDisk
+                    | Fault::SlowDisk
+            );
         // If all hosts move, their lists of nodes must be edited.
         let is_single = self.hosts.filter(|it| it.id().is_some()).len() == 1;
         let victims = if may_hit_all || is_single { &wanted } else { &others };
@@ -123,14 +132,13 @@ impl Round {
         let newest = victims.last().filter(|_| fault == Fault::SuccessorLost);
         let host = *newest.unwrap_or_else(|| self.rng.pick(victims));
         self.say(&format!("fault: {fault:?} on host {}", host + 1));
-        self.steps.1 +=
-            STEPS_PER_HOST_MAX * if fault == Fault::LostQuorum { others.len() } else { 1 };
+        let hits_many = matches!(fault, Fault::LostQuorum | Fault::LastVoterRebooted);
+        self.steps.1 += STEPS_PER_HOST_MAX * if hits_many { others.len() } else { 1 };
+        let peers = Vec::from_iter(wanted.iter().copied().filter(|it| *it != host));
         match fault {
-            Fault::RolledBack => self.roll_back(host, &[]).await,
-            Fault::LastVoterRolledBack => {
-                self.roll_back(host, &Vec::from_iter(wanted.into_iter().filter(|it| *it != host)))
-                    .await;
-            }
+            Fault::RolledBack => self.roll_back(host, &peers, false).await,
+            Fault::LastVoterRolledBack => self.roll_back(host, &peers, true).await,
+            Fault::LastVoterRebooted => self.reboot_last_voter(host, &peers, spared).await,
             Fault::Removed => {
                 self.remove(host).await;
                 let is_empty = self.rng.chance(500);
@@ -144,6 +152,7 @@ impl Round {
                 self.steps.1 += STEPS_PER_HOST_MAX;
             }
             Fault::Flipped => self.flip(host).await,
+            Fault::Stopped if self.rng.chance(500) => self.hosts.all[host].power_off(),
             Fault::Stopped => self.hosts.all[host].kill(),
             Fault::Lost => self.lose(host),
             Fault::Wiped => self.wipe(host),
@@ -183,7 +192,7 @@ impl Round {
         let reboots = self.hosts.all[host].is_running() && self.rng.chance(600);
         if reboots {
             self.say("  it reboots");
-            self.hosts.all[host].kill();
+            self.hosts.all[host].power_off();
         }
         change(self);
         if reboots {
@@ -194,7 +203,7 @@ impl Round {
 
     fn lose(&mut self, host: usize) {
         let it = &mut self.hosts.all[host];
-        it.kill();
+        it.power_off();
         (it.is_lost, it.newer_data, it.last_error) = (true, None, None);
         self.hosts.network.set_address(it.number, None);
     }
@@ -202,7 +211,7 @@ impl Round {
     fn lose_quorum(&mut self, others: &[usize]) {
         let count = self.rng.within(others.len() as u64 / 2 + 1, others.len() as u64);
         let victims = &others[..usize::try_from(count).unwrap()];
-        victims.iter().for_each(|host| self.hosts.all[*host].kill());
+        victims.iter().for_each(|host| self.hosts.all[*host].power_off());
         for host in victims {
             let fate = *self.rng.pick(&[Fault::Stopped, Fault::Lost, Fault::Lost, Fault::Wiped]);
             self.say(&format!("  host {} is {fate:?}", host + 1));
@@ -233,24 +242,54 @@ impl Round {
         self.hosts.start(host);
     }
 
-    /// `first` has the hosts that stop before this one. It starts last, because nothing can detect a copy without peers.
-    async fn roll_back(&mut self, host: usize, first: &[usize]) {
-        let (data, old) = (self.hosts.all[host].data(), self.hosts.home.path().join("older"));
-        for is_restore in [false, true] {
-            for stopped in first.iter().chain([&host]) {
-                self.hosts.stop(&[*stopped]).await;
-            }
-            if is_restore {
-                self.take_data(host);
-                copy(&old, &data);
-            } else {
-                copy(&data, &old);
-            }
-            first.iter().for_each(|other| self.hosts.start(*other));
-            self.hosts.pause(CHAT_TIME).await;
-            self.hosts.start(host);
-            self.hosts.pause(CHAT_TIME * 2).await;
+    async fn stop_in_turn(&mut self, hosts: impl IntoIterator<Item = &usize>) {
+        for host in hosts {
+            self.hosts.stop(&[*host]).await;
         }
+    }
+
+    async fn reboot_last_voter(&mut self, host: usize, peers: &[usize], spared: usize) {
+        self.stop_in_turn(peers).await;
+        self.hosts.pause(CHAT_TIME).await;
+        self.hosts.all[host].power_off();
+        self.hosts.start(host);
+        let are_lost = self.rng.chance(600);
+        for peer in peers.iter().filter(|peer| are_lost && **peer != spared) {
+            self.say(&format!("  host {} is Lost", peer + 1));
+            self.lose(*peer);
+        }
+    }
+
+    /// Copies a host's data, lets all hosts go on, and restores the copy. With `is_last`, the peers stop before it both
+    /// times. It then starts before or after them.
+    async fn roll_back(&mut self, host: usize, peers: &[usize], is_last: bool) {
+        let (data, old) = (self.hosts.all[host].data(), self.hosts.home.path().join("older"));
+        let stopped = if is_last { peers } else { &[] };
+        self.stop_in_turn(stopped.iter().chain([&host])).await;
+        copy(&data, &old);
+        stopped.iter().chain([&host]).for_each(|it| self.hosts.start(*it));
+        self.hosts.pause(CHAT_TIME * 3).await;
+
+        let starts_first = self.rng.chance(600);
+        self.stop_in_turn(stopped.iter().chain([&host])).await;
+        if starts_first {
+            self.say("  it starts first");
+            self.hosts.stop(peers).await;
+        }
+        if self.rng.chance(500) {
+            self.say("  it reboots");
+            self.hosts.all[host].power_off();
+        }
+        self.take_data(host);
+        copy(&old, &data);
+        let (first, then) = if starts_first { (&[host][..], peers) } else { (peers, &[host][..]) };
+        first.iter().for_each(|it| self.hosts.start(*it));
+        self.hosts.pause(CHAT_TIME).await;
+        if is_last && starts_first && self.rng.chance(500) {
+            return self.say("  the others stay off");
+        }
+        then.iter().for_each(|it| self.hosts.start(*it));
+        self.hosts.pause(CHAT_TIME * 2).await;
         // Its peers may have repaired it.
         let it = &mut self.hosts.all[host];
         if it.is_running() && it.last_error.is_none() {

@@ -30,6 +30,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "restored-disk-leads",
+        removed: "the wait for a majority of the members after a reboot",
+        caught: Seeds(300),
+        changes: &[(
+            "replication",
+            "(«awaited.count > 0» && quorum < majority",
+            "awaited.count > 99",
+        )],
+    },
+    Mutant {
+        trap: None,
         name: "founder-founds-again",
         removed: "the halt of an empty sole founder whose peers have a history",
         caught: Scenario("empty_sole_founder_leads_only_if_no_peer_has_a_history"),

@@ -7,6 +7,8 @@
 //!   that it reports as the last common one;
 //! - once the network has healed, every running node knows which other nodes have a different history.
 //!
+//! Half of the seeds have a careful operator, and must never fork (`forks/restores.rs`).
+//!
 //! The nodes run the production code of the replicated log. The state is a running hash and the
 //! list of live entries, because a chat client could not follow two histories.
 //!
@@ -23,6 +25,7 @@ mod disputes;
 mod histories;
 mod on_disk;
 mod process;
+mod restores;
 mod sharing;
 mod state;
 
@@ -38,6 +41,7 @@ use self::{
     disputes::Disputes,
     histories::{Histories, Tip},
     process::Process,
+    restores::{Careful, Snapshot},
 };
 use super::{
     Options, Report,
@@ -87,7 +91,7 @@ impl From<NetEvent> for Event {
 #[derive(Debug)]
 struct DataDir {
     disk: SimDisk,
-    /// The file `SEEN`.
+    /// The file `SEEN`, and the boot record, which no snapshot restores.
     watermarks: Watermarks,
     has_fork_marker: bool,
 }
@@ -95,7 +99,7 @@ struct DataDir {
 #[derive(Debug)]
 struct Machine<const IS_ON_DISK: bool> {
     data: DataDir,
-    snapshot: Option<DataDir>,
+    snapshot: Option<Snapshot>,
     incarnation: u64,
     /// The machine is not started before this time.
     off_until: Micros,
@@ -123,6 +127,8 @@ struct ForkWorld<const IS_ON_DISK: bool> {
     /// Whether nodes write the file `SEEN`. Without it, a restarted node regards all entries after its newest
     /// checkpoint as uncommitted.
     writes_watermarks: bool,
+    /// Only if the operator does nothing that may fork the history.
+    careful: Option<Careful>,
     /// Only in the scenario of wrong states.
     disputes: Option<Disputes>,
     /// Only in a run with sharing: the time from which a machine gets the new version when it starts.
@@ -146,16 +152,10 @@ pub(super) fn run_disputes(seed: u64, options: &Options) -> Report {
     }
 }
 
-impl DataDir {
-    fn copy(&self, rng: &mut Rng) -> Self {
-        Self { disk: self.disk.fork(rng.next_u64()), watermarks: self.watermarks.clone(), ..*self }
-    }
-}
-
 impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     fn new(seed: u64, options: &Options, has_disputes: bool) -> Self {
         let mut rng = Rng::new(!seed ^ u64::from(has_disputes) << 63);
-        let sizes = if has_disputes { [1, 2, 3, 3, 5] } else { [2, 3, 3, 3, 4] };
+        let sizes = if has_disputes { [1, 2, 3, 3, 5] } else { [2, 3, 3, 4, 5] };
         let ids: Vec<NodeId> = (1..=*rng.pick(&sizes)).map(NodeId).collect();
         let disputes = has_disputes.then(|| Disputes::draw(&ids, &mut rng));
         let is_calm = disputes.as_ref().is_some_and(|it| it.is_calm);
@@ -190,6 +190,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             redial_us: 200_000,
             ..NetworkConditions::CALM
         };
+        let is_careful = rng.chance(500) && !has_disputes;
         Self {
             queue: Queue::new(),
             setup: Setup::draw(NEWEST_LEVEL, &genesis, &mut rng),
@@ -201,8 +202,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             ),
             histories: Histories::default(),
             checkpoints: BTreeMap::new(),
-            fence_lies: rng.chance(400) && !has_disputes,
-            writes_watermarks: rng.chance(700),
+            fence_lies: rng.chance(400) && !has_disputes && !is_careful,
+            writes_watermarks: rng.chance(700) || is_careful,
+            careful: is_careful.then(Careful::default),
             disputes,
             upgrade_at: None,
             faults: 0,
@@ -236,6 +238,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         }
         self.queue.after(1_000_000, Event::Fault);
         self.run_until(STORM_US + CALM_US)?;
+        self.check_waits_have_ended()?;
         self.check_forks_are_known()
     }
 
@@ -313,32 +316,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                 self.network.unblock(from, to, &mut self.queue);
             }
         }
-    }
-
-    /// Snapshots the disk of every node in a cluster with at most two voters, since such a node may elect itself
-    /// after a restore. Other nodes are snapshotted at random.
-    fn take_snapshots(&mut self) {
-        for machine in self.machines.values_mut().filter(|it| !it.is_power_failing) {
-            let Some(process) = &machine.process else { continue };
-            if process.runtime.replica().status().config.voters.len() <= 2 || self.rng.chance(200) {
-                machine.snapshot = Some(machine.data.copy(&mut self.rng));
-            }
-        }
-    }
-
-    /// Restores a node from its snapshot, and usually starts it while the others are off.
-    fn restore(&mut self, node: NodeId, others_off_us: u64) {
-        let Some(snapshot) = &self.machines[&node].snapshot else { return };
-        let restored = snapshot.copy(&mut self.rng);
-        self.trace_event("restore", node, 0, 0);
-        self.trace.count("a disk was restored from a snapshot");
-        let is_alone = self.rng.chance(800);
-        for other in self.ids().into_iter().filter(|other| is_alone && *other != node) {
-            let off_us = self.rng.within(others_off_us / 2, others_off_us);
-            self.stop(other, off_us);
-        }
-        self.stop(node, 1_000);
-        self.machine(node).data = restored;
     }
 
     fn network_event(&mut self, event: NetEvent) -> Checked {

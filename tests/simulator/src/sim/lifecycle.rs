@@ -84,6 +84,7 @@ impl World {
                 node.garble();
             }
             node.disk.crash();
+            node.watermarks.own = None;
             node.disk.set_garbage(false);
         } else {
             node.disk.kill();

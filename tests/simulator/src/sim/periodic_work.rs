@@ -2,6 +2,7 @@
 
 use election::NodeId;
 use replicated_log::node::Request;
+use tokio::sync::oneshot;
 
 use super::{
     event_loop::{Event, World},
@@ -13,6 +14,8 @@ use super::{
 /// Per-mille probability of scrubbing at a tick when no corruption is known.
 const SCRUB_PER_MILLE: u64 = 20;
 const SCRUB_STEP_BYTES: u64 = 32 << 10;
+/// The average time until an operator ends a wait for peers.
+const OPERATOR_DELAY_US: u64 = 1_000_000;
 
 impl World {
     /// Schedules a process's first tick.
@@ -28,6 +31,7 @@ impl World {
         }
         self.queue.after(self.mix.tick_us, Event::Tick { node: id, incarnation });
         self.check_no_mismatch(id)?;
+        self.continue_alone(id)?;
         self.scrub(id)?;
         self.report_disk_space(id)?;
         // A short run would otherwise have few checkpoints.
@@ -41,6 +45,25 @@ impl World {
         self.import_tick(id)?;
         self.generated_tick(id)?;
         self.duties_tick(id)
+    }
+
+    /// An operator ends the wait of a rebooted node, but only while too few of its peers run. No disk of this scenario is
+    /// an older copy.
+    fn continue_alone(&mut self, id: NodeId) -> Checked {
+        let status = self.running(id).runtime.node.status().clone();
+        let Some(awaited) = status.awaited else { return Ok(()) };
+        let runs = |peer: &&NodeId| {
+            let (node, store) =
+                (&self.nodes[*peer], status.config.member(**peer).and_then(|it| it.store));
+            node.is_up() && node.identity().map(|it| it.store) == store
+        };
+        if awaited.nodes.iter().filter(runs).count() >= awaited.count
+            || self.rng.below(OPERATOR_DELAY_US) >= self.mix.tick_us
+        {
+            return Ok(());
+        }
+        self.trace.count("an operator ended the wait for peers");
+        self.request(id, Request::ContinueAlone { responder: oneshot::channel().0 })
     }
 
     /// Scrubs the next part of the log or the archive.

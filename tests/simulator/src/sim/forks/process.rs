@@ -173,6 +173,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         if self.end_process(node) || was_failing {
             self.machine(node).data.disk.crash();
         }
+        self.maybe_reboot(node);
     }
 
     /// Returns whether there was one.
@@ -246,7 +247,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     .chance(if is_healing { 50 } else { 500 })
                     .then_some(Request::Propose { body, responder, pace: Pace::Now });
                 let checkpoint = self.rng.chance(30).then_some(Request::Checkpoint);
-                for request in write.into_iter().chain(self.lookalike()).chain(checkpoint) {
+                let others = [self.lookalike(), checkpoint, self.operate(node)];
+                for request in write.into_iter().chain(others.into_iter().flatten()) {
                     self.running(node).runtime.on_request(&now, request);
                 }
             }
@@ -365,6 +367,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         let (tip, term) = (process.applied, process.term);
         self.histories.commit(tip, term);
         self.trace_event("commit", node, tip.index, tip.hash);
+        self.check_one_history(node, tip)?;
         self.histories.check_state(node, tip)
     }
 
