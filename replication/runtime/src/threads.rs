@@ -138,15 +138,7 @@ impl<S: StateMachine> Running<S> {
         booted: Booted<S>,
         observer: Arc<dyn Observer<S>>,
     ) -> Result<(Self, BroadcastChannels), StartError> {
-        let Booted {
-            loaded,
-            clock,
-            deployment,
-            sync_times,
-            lock,
-            watermarks: (file, watermarks),
-            boot_record,
-        } = booted;
+        let Booted { loaded, clock, deployment, sync_times, lock, watermarks, files } = booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
         let (transport, peer_events) =
@@ -180,7 +172,7 @@ impl<S: StateMachine> Running<S> {
             fetched,
             sync_times,
             space: SpaceMonitor::of(disk.clone(), Arc::clone(monitor)).watch(),
-            watermarks: WatermarkWriter::start(file, boot_record),
+            watermarks: WatermarkWriter::start(files),
             storing_hold: None,
             thread_times_ns: (0, 0),
             transfer_server: TransferServer::start(shared.store.clone(), Arc::clone(&transport))

@@ -33,6 +33,13 @@ impl Team {
     }
 }
 
+async fn assert_stays_linked(team: &Team, session: &str) {
+    let unlinked =
+        team.call("DELETE /v1/me/identity", session, json!({"password": PASSWORD})).await;
+    let security = team.call("GET /v1/me/security", session, Value::Null).await;
+    assert_eq!((outcome(&unlinked), &security["must_stay_linked"]), ("not_allowed", &json!(true)));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
     let provider = OidcProvider::start().await;
@@ -49,9 +56,7 @@ async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
     let ann = team.register("ann").await;
     let link = json!({"purpose": "link", "password": PASSWORD});
     assert_eq!(team.flow(&ann, link, staff("ann")).await, json!({}));
-    let unlinked = team.call("DELETE /v1/me/identity", &ann, json!({"password": PASSWORD})).await;
-    let security = team.call("GET /v1/me/security", &ann, Value::Null).await;
-    assert_eq!((outcome(&unlinked), &security["must_stay_linked"]), ("not_allowed", &json!(true)));
+    assert_stays_linked(&team, &ann).await;
     let bob = token(&team.flow("", json!({}), staff("bob")).await);
     assert_eq!(team.confirm(&bob, staff("bob")).await, json!({}));
     let codes = team.enroll(&bob).await;

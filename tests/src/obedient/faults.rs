@@ -91,6 +91,12 @@ impl FromStr for Fault {
 }
 
 impl Fault {
+    /// Whether it can hit the spared host too.
+    const fn keeps_data(self) -> bool {
+        use Fault::{Flipped, FullDisk, LastVoterRebooted, SlowDisk, Stopped, WrongClock};
+        matches!(self, LastVoterRebooted | Flipped | Stopped | WrongClock | FullDisk | SlowDisk)
+    }
+
     pub(super) fn draw(nodes: u64, rng: &mut Rng) -> Vec<Self> {
         let fits = |it: &&Self| {
             nodes > 1
@@ -114,18 +120,9 @@ impl Round {
     pub(super) async fn inject(&mut self, fault: Fault, spared: usize) {
         let wanted = self.hosts.filter(Host::is_wanted);
         let others = Vec::from_iter(wanted.iter().copied().filter(|host| *host != spared));
-        let may_hit_all = fault == Fault::LastVoterRebooted
-            || matches!(
-                fault,
-                Fault::Flipped
-                    | Fault::Stopped
-                    | Fault::WrongClock
-                    | Fault::FullDisk
-                    | Fault::SlowDisk
-            );
         // If all hosts move, their lists of nodes must be edited.
         let is_single = self.hosts.filter(|it| it.id().is_some()).len() == 1;
-        let victims = if may_hit_all || is_single { &wanted } else { &others };
+        let victims = if fault.keeps_data() || is_single { &wanted } else { &others };
         if victims.is_empty() {
             return;
         }

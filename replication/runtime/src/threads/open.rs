@@ -45,8 +45,9 @@ pub(crate) struct Booted<S> {
     pub(super) sync_times: SyncTimes,
     /// The liveness lock. `None` if the disk is too full to create it.
     pub(super) lock: Option<LivenessLock>,
-    pub(super) watermarks: (Option<WatermarkFile>, Watermarks),
-    pub(super) boot_record: Option<BootRecord>,
+    pub(super) watermarks: Watermarks,
+    /// The files that keep the watermarks.
+    pub(super) files: (Option<WatermarkFile>, Option<BootRecord>),
 }
 
 impl Opened {
@@ -103,15 +104,8 @@ impl Opened {
             .and_then(BootRecord::read)
             .or_else(|| is_upgrade.then(Watermark::default));
         loaded.restore_clock(&clock, &stored);
-        Ok(Booted {
-            loaded,
-            clock,
-            deployment,
-            sync_times,
-            lock,
-            watermarks: (file, stored),
-            boot_record,
-        })
+        let files = (file, boot_record);
+        Ok(Booted { loaded, clock, deployment, sync_times, lock, watermarks: stored, files })
     }
 }
 

@@ -16,7 +16,7 @@ use crate::datadir::peer_watermarks::WatermarkFile;
 pub(super) struct WatermarkWriter(Option<(SyncSender<Watermarks>, JoinHandle<()>)>);
 
 impl WatermarkWriter {
-    pub(super) fn start(mut file: Option<WatermarkFile>, record: Option<BootRecord>) -> Self {
+    pub(super) fn start((mut file, record): (Option<WatermarkFile>, Option<BootRecord>)) -> Self {
         let (states, updates) = sync_channel::<Watermarks>(1);
         let write = move || {
             let mut was_failing = false;

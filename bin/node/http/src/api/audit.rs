@@ -208,8 +208,7 @@ impl AuditEntry {
             AuditAction::SecretsDropped => Self { act: "drop_secrets", ..self },
             AuditAction::OffsiteSet { enabled } => Self { act: offsite_act(enabled), ..self },
             AuditAction::SsoSignupSet { enabled, by_group } => {
-                let (enabled, by_group) = (Some(enabled), Some(by_group));
-                Self { act: "sso_signup", enabled, by_group, ..self }
+                Self { act: "sso_signup", enabled: Some(enabled), by_group: Some(by_group), ..self }
             }
             AuditAction::BackupTaken { node, index } => {
                 Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..self }

@@ -30,6 +30,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         vec![("type", json!("hello")), token, after, ("cluster", json!(cluster))]
     };
     let (name, password) = (("name", json!("ann")), ("password", json!(PASSWORD)));
+    let client = ("client", json!("https://b:7411"));
     vec![
         ("Register", vec![name.clone(), password.clone(), ("invite", json!(null))]),
         ("Login", vec![name.clone(), password.clone()]),
@@ -40,14 +41,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("SendMessage", message()),
         ("EditMessage", vec![("text", json!("hi"))]),
         ("Mark", vec![("upto", json!(1))]),
-        (
-            "AddNode",
-            vec![
-                ("node", json!(6)),
-                ("peer", json!("b:7410")),
-                ("client", json!("https://b:7411")),
-            ],
-        ),
+        ("AddNode", vec![("node", json!(6)), ("peer", json!("b:1")), client]),
         ("Replace", vec![("disk", json!(null))]),
         ("ReplaceDisk", vec![("disk", json!(null)), ("new_disk", json!(null))]),
         ("ConfirmTime", vec![("time", json!(null))]),
