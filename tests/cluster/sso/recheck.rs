@@ -33,7 +33,10 @@ impl Team {
     }
 }
 
-async fn assert_stays_linked(team: &Team, session: &str) {
+/// Links Ann's account, which she then cannot unlink.
+async fn link_permanently(team: &Team, session: &str) {
+    let link = json!({"purpose": "link", "password": PASSWORD});
+    assert_eq!(team.flow(session, link, staff("ann")).await, json!({}));
     let unlinked =
         team.call("DELETE /v1/me/identity", session, json!({"password": PASSWORD})).await;
     let security = team.call("GET /v1/me/security", session, Value::Null).await;
@@ -54,9 +57,7 @@ async fn only_a_refusal_ends_access_and_signing_in_restores_it() {
 
     // Ann links an account with a password. Bob signs up at the provider, and adds a second factor.
     let ann = team.register("ann").await;
-    let link = json!({"purpose": "link", "password": PASSWORD});
-    assert_eq!(team.flow(&ann, link, staff("ann")).await, json!({}));
-    assert_stays_linked(&team, &ann).await;
+    link_permanently(&team, &ann).await;
     let bob = token(&team.flow("", json!({}), staff("bob")).await);
     assert_eq!(team.confirm(&bob, staff("bob")).await, json!({}));
     let codes = team.enroll(&bob).await;
