@@ -242,6 +242,7 @@ async fn all_nodes_move_through_their_seeds_and_then_need_none() {
 async fn the_last_voter_waits_for_its_peers_only_after_a_reboot() {
     let mut cluster = Cluster::create(2);
     cluster.open([1, 2]).await;
+    cluster.logs[&1].wait_for(|status| status.level == LEVEL_MIN).await.unwrap();
     cluster.change(1, Change::Set(Setting::AutoShrink(true))).await;
     cluster.logs.remove(&2).unwrap().leave(PATIENCE).await;
     cluster.logs[&1].wait_for(|status| status.voters == [NodeId(1)]).await.unwrap();

@@ -28,7 +28,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[
             (NODE, "member.id).chain(«self.joiners.iter()».copied())", "[].iter()"),
             (NODE, "taken().chain(«self.highest_node_id»)", "None"),
-            (NODE, "if args.replace && «status.joiners.contains(&member.id)» => refuse", "false"),
+            (NODE, "if may_replace(member) && «status.joiners.contains(&member.id)» =>", "false"),
             (ADVICE, ".or(«When::FormerHostRuns(id)»,", "When::Lasts"),
         ],
     },

@@ -46,7 +46,7 @@ impl Credentials {
         Ok(Self { id: check("access key id", id)?, secret: check("secret access key", secret)? })
     }
 
-    /// Reads a provider's CSV file, an INI file such as `~/.aws/credentials`, or environment variables. Returns the key,
+    /// Reads a provider's CSV or JSON file, an INI file such as `~/.aws/credentials`, or environment variables. Returns the key,
     /// and the region if the file names one. Other values are ignored.
     ///
     /// # Errors
@@ -58,6 +58,9 @@ impl Credentials {
                 return Err("it has several access keys: keep only the row of one".to_owned());
             }
             Some(mut rows) => rows.pop_first().unwrap_or_default(),
+            None if lines.first().is_some_and(|line| line.starts_with('{')) => {
+                json(&lines.join("\n"))?
+            }
             None => profile(&lines)?,
         };
         if get(&values, SESSION_TOKEN).is_some() {
@@ -109,6 +112,14 @@ fn rows(text: &str) -> Option<BTreeSet<Values>> {
     })
 }
 
+/// The strings of a JSON object, or of the object that `aws iam create-access-key` puts into it.
+fn json(text: &str) -> Result<Values, String> {
+    let file: serde_json::Value = serde_json::from_str(text)
+        .map_err(|error| format!("it is not valid JSON in line {}", error.line()))?;
+    let fields = file["AccessKey"].as_object().or_else(|| file.as_object()).into_iter().flatten();
+    Ok(fields.filter_map(|(name, it)| Some((plain_name(name), it.as_str()?.to_owned()))).collect())
+}
+
 /// The values of the default profile, or else of the only one with an access key.
 fn profile(lines: &[String]) -> Result<Values, String> {
     let lines = Vec::from_iter(lines.iter().map(|line| assignment(line)));
@@ -136,7 +147,7 @@ fn profile(lines: &[String]) -> Result<Values, String> {
     match (profiles.remove("default"), profiles.len()) {
         (Some(default), _) => Ok(default),
         (None, 0 | 1) => Ok(profiles.into_values().next().unwrap_or_default()),
-        (None, _) => Err("it has several profiles, and none is [default]".to_owned()),
+        (None, _) => Err("it has several profiles, and none is [default]: copy the right one into a file of its own".to_owned()),
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn command(ContinueAloneArgs { host }: &ContinueAloneArgs) -> Result<
     let id = config.node.id;
     Ok(if response["was_waiting"] == true {
         format!(
-            "Node {id} no longer waits for the other nodes. They rejoin when they are started.\n"
+            "Node {id} no longer waits for the other nodes. If chat stays down, `chatctl cluster status` says what else it needs.\n"
         )
     } else {
         format!("Node {id} is not waiting for other nodes, so nothing was changed.\n")

@@ -16,7 +16,7 @@ const TASKS: [(&str, &[&str]); 5] = [
             "wal",
             "salvage",
             "clear-fork",
-            "second-factor",
+            "rescue",
         ],
     ),
     ("Documentation", &["man", "completions", "help"]),

@@ -149,3 +149,16 @@ fn a_url_has_one_spelling() {
         |bytes: usize| parts(&format!("https://s3/b/{}", "p".repeat(bytes - 13))).is_ok();
     assert_eq!([URL_BYTES_MAX, URL_BYTES_MAX + 1].map(of_length), [true, false]);
 }
+
+#[test]
+fn credentials_are_read_from_the_json_of_aws_and_minio() {
+    let aws = "{\n  \"AccessKey\": {\n    \"AccessKeyId\": \"id\",\n    \"SecretAccessKey\": \"secret\"\n  }\n}\n";
+    let minio =
+        r#"{"url":"https://s3.example.org","accessKey":"id","secretKey":"secret","api":"s3v4"}"#;
+    for text in [aws, minio] {
+        let (key, _) = crate::Credentials::parse(text.as_bytes()).unwrap();
+        assert_eq!((key.id.as_str(), key.secret.as_str()), ("id", "secret"));
+    }
+    let error = crate::Credentials::parse(aws.replace('}', "").as_bytes()).unwrap_err();
+    assert!(error.starts_with("it is not valid JSON") && !error.contains("secret"), "{error}");
+}

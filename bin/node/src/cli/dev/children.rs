@@ -163,6 +163,8 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
         .arg0("node")
         .arg("--config")
         .arg(cluster.node_dir(node).join("node.toml"))
+        // The boot record then goes with the cluster's directory.
+        .env("RUNTIME_DIRECTORY", std::path::absolute(cluster.node_dir(node)).map_err(failed)?)
         .env(PARENT_VARIABLE, std::process::id().to_string())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

@@ -163,7 +163,7 @@ impl<'a> LocalNode<'a> {
         let response =
             local_http::request(self.config, &head, body, RETRY_TIMEOUT).map_err(|error| {
                 not_ready(&format!(
-                    "it does not respond on {} ({error}); start it first",
+                    "it does not respond on {} ({error}); start it first, or use another host if it was removed",
                     self.config.listen.client
                 ))
             })?;

@@ -21,6 +21,7 @@ use engine::{
     genesis::{ClusterId, Genesis},
     joining::{message::NodeFiles, token::Token},
 };
+use replicated_log::datadir::{fork_marker, peer_watermarks};
 
 use super::{host::Host, new_node};
 use crate::{
@@ -111,12 +112,10 @@ fn node_toml(old: &Config, new: &Config) -> Result<String, NodeError> {
 fn set_data_aside(dir: &Path, cluster: ClusterId, owner: Owner) -> Result<(), NodeError> {
     let used = used_dir(dir)?;
     if let Some(used) = &used {
+        // A repeated command would not find the directory once it is renamed.
+        let is_marked = mark(used, cluster, owner);
         let kept = node_files::set_aside(used)?;
-        note(&format!(
-            "The old data is now in {}. {}",
-            kept.display(),
-            mark(&kept, cluster, owner)
-        ));
+        note(&format!("The old data is now in {}. {}", kept.display(), fate(&kept, is_marked)));
     }
     let dir = used.as_deref().unwrap_or(dir);
     if !dir.exists() {
@@ -125,12 +124,22 @@ fn set_data_aside(dir: &Path, cluster: ClusterId, owner: Owner) -> Result<(), No
     owner.apply_as_root(dir)
 }
 
-/// Marks the old data for deletion, and describes what happens to it.
-fn mark(kept: &Path, cluster: ClusterId, owner: Owner) -> String {
-    let is_foreign = Genesis::load(kept).is_ok_and(|it| it.is_some_and(|it| it.cluster != cluster));
-    let (marker, text) = (old_data::marker_path(kept), old_data::marker_text(cluster.0));
+/// Marks the old data for deletion, unless it may be the only copy of a history. Returns whether it is marked.
+fn mark(dir: &Path, cluster: ClusterId, owner: Owner) -> bool {
+    let is_foreign = Genesis::load(dir).is_ok_and(|it| it.is_some_and(|it| it.cluster != cluster));
+    // A node that kept serving its own history has no fork marker, so nothing records that it was salvaged.
+    let has_served_fork = !fork_marker::path(dir).exists()
+        && peer_watermarks::read_stopped(dir).forks().next().is_some();
+    let (marker, text) = (old_data::marker_path(dir), old_data::marker_text(cluster.0));
     // A damaged directory must not stop the readmission. The node reports one without a marker.
-    if is_foreign || owner.write(&marker, text.as_bytes(), Access::Private).is_err() {
+    !is_foreign
+        && !has_served_fork
+        && owner.write(&marker, text.as_bytes(), Access::Private).is_ok()
+}
+
+/// Describes what happens to the old data.
+fn fate(kept: &Path, is_marked: bool) -> String {
+    if !is_marked {
         return "Deleted messages stay in it, so delete it when you no longer need it.".to_owned();
     }
     let fork = if old_data::is_unsalvaged(kept) {
@@ -140,7 +149,7 @@ fn mark(kept: &Path, cluster: ClusterId, owner: Owner) -> String {
     };
     format!(
         "The node deletes it one erasure deadline (by default 24 hours) after it votes again{fork}. To keep it, delete {}.",
-        marker.display()
+        old_data::marker_path(kept).display()
     )
 }
 
@@ -151,4 +160,23 @@ fn used_dir(dir: &Path) -> Result<Option<PathBuf>, NodeError> {
     }
     check_stopped(dir)?;
     dir.canonicalize().map(Some).map_err(NodeError::io("find", dir))
+}
+
+#[cfg(test)]
+mod tests {
+    use election::{Index, NodeId, VoterId};
+
+    use super::*;
+
+    #[test]
+    fn a_history_that_was_served_beside_another_is_not_marked_for_deletion() {
+        let dir = tempfile::tempdir().unwrap();
+        let mark = || mark(dir.path(), ClusterId(1), Owner::of(dir.path()).unwrap());
+        let (mut file, mut seen) = peer_watermarks::WatermarkFile::open(dir.path()).unwrap();
+        seen.set_fork(VoterId { node: NodeId(2), store: StoreId(2) }, Some(Index(9)));
+        file.write(&seen).unwrap();
+        assert!(!mark() && !old_data::marker_path(dir.path()).exists());
+        fs::write(fork_marker::path(dir.path()), "").unwrap();
+        assert!(mark() && old_data::is_unsalvaged(dir.path()));
+    }
 }

@@ -132,7 +132,8 @@ fn marker(config: &Config) -> Result<ForkMarker, NodeError> {
     fork_marker::read(&config.node.data_dir)?.ok_or_else(|| {
         NodeError::Usage(format!(
             "{} has no fork marker: this command is for a node that stopped with \"forked history\". If two \
-             histories are being served, restart the nodes of the one that you give up, all at once",
+             histories are being served, stop all nodes of the one that you give up, and start them one at a time. After \
+             a `join`, the old data is in another directory, which `salvage --data` reads",
             config.node.data_dir.display()
         ))
     })

@@ -117,7 +117,8 @@ fn joiner(view: &ClusterView, id: u64) -> NodeFinding {
 
 fn fork(&ForkView { node, index }: &ForkView) -> NodeFinding {
     let detail = format!(
-        "node {node} has a forked history: its committed entries differ from the cluster's at index {index}"
+        "node {node} has a forked history: its committed entries differ from the cluster's at index {index}; if it \
+         still serves, first choose one of the two histories, as /help/operations/forks describes"
     );
     Code::HistoryForked
         .finding(detail, site().forked(node, node.into(), index))
