@@ -104,7 +104,7 @@ export function reason(error) {
   const key = `error.${error.code}`;
   const [, node, size] = /node (\d+) is too full .* free (.+) on its host/.exec(error.message ?? '') ?? [];
   if (size) return t('error.disk_full.host', { node, size });
-  if (error.message?.includes('because your account was rescued')) return t('reset.ended.rescue');
+  if (/because your account was rescued/.test(error.message ?? '')) return t('reset.ended.rescue');
   const [, credential, name] = /because your (password|second factor) was .*@(\S+) at /.exec(error.message ?? '') ?? [];
   if (name) return t(credential === 'password' ? 'reset.ended.password' : 'reset.ended.second_factor', { name });
   return ((limit || term) && maybe(`${key}.detail`, { said, limit, term })) || (maybe(key, { said, status: error.status }) ?? said);
