@@ -11,6 +11,8 @@ import { t } from '../words.js';
 
 /** A video that takes longer to show its first frame gets no poster. */
 const POSTER_TIMEOUT_MS = 10_000;
+const DRAW_ATTEMPTS = 20;
+const DRAW_PAUSE_MS = 100;
 const POSTER_WIDTH_PX = 800;
 /** Seeking there makes every browser decode a frame. */
 const POSTER_SECONDS = 0.1;
@@ -104,12 +106,27 @@ async function posterOf(url) {
     });
     const scale = Math.min(1, POSTER_WIDTH_PX / Math.max(video.videoWidth, video.videoHeight));
     const canvas = h('canvas', { 'data-testid': 'poster', 'aria-hidden': 'true', width: Math.round(video.videoWidth * scale), height: Math.round(video.videoHeight * scale) });
-    canvas.getContext('2d').drawImage(video, 0, 0, canvas.width, canvas.height);
+    // On a busy device, Chromium reports the seek before it can draw the frame.
+    for (let attempt = 1; !draw(video, canvas) && attempt < DRAW_ATTEMPTS; attempt++) {
+      await new Promise((resolve) => setTimeout(resolve, DRAW_PAUSE_MS));
+    }
     // A recording from a browser does not state its duration.
     return Number.isFinite(video.duration) ? [canvas, h('span', { class: 'duration', 'data-testid': 'duration' }, clock(video.duration))] : [canvas];
   } finally {
     release(video);
   }
+}
+
+/**
+ * Draws the current frame, and returns false if the canvas has stayed empty.
+ * @param {HTMLVideoElement} video
+ * @param {HTMLCanvasElement} canvas
+ */
+function draw(video, canvas) {
+  const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext('2d'));
+  context.drawImage(video, 0, 0, canvas.width, canvas.height);
+  // A frame from another node cannot be read back.
+  return new URL(video.src).origin !== location.origin || context.getImageData(0, 0, 1, 1).data[3] > 0;
 }
 
 /** Ends a media element's download. @param {HTMLMediaElement} media */
