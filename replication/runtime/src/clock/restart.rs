@@ -64,8 +64,11 @@ const fn precedes(time_us: u64, other_us: u64) -> bool {
 
 /// Returns the two readings in ascending order, and the time according to the host's uptime if that matches one. After
 /// a reboot, or on another host, it does so only by chance.
-fn readings_us(source: &dyn TimeSource, stored: &Watermarks) -> (Vec<u64>, Option<u64>) {
-    let host_us = source.host_us();
+fn readings_us(
+    source: &dyn TimeSource,
+    host_us: u64,
+    stored: &Watermarks,
+) -> (Vec<u64>, Option<u64>) {
     let with_offset_us =
         host_us.saturating_add_signed(stored.clock_ahead_s.saturating_mul(1_000_000));
     let readings_us = vec![host_us.min(with_offset_us), host_us.max(with_offset_us)];
@@ -78,7 +81,7 @@ fn readings_us(source: &dyn TimeSource, stored: &Watermarks) -> (Vec<u64>, Optio
 impl Clock {
     /// Whether the host's uptime shows that it has not rebooted since these times were stored.
     pub fn is_same_boot(&self, stored: &Watermarks) -> bool {
-        readings_us(&*self.source, stored).1.is_some()
+        readings_us(&*self.source, self.source.host_us(), stored).1.is_some()
     }
 
     /// Continues from what an earlier run has stored. `log_time_us` is the newest timestamp in the log.
@@ -89,7 +92,7 @@ impl Clock {
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
 
         let host_us = source.host_us();
-        let (mut readings_us, by_uptime_us) = readings_us(source, stored);
+        let (mut readings_us, by_uptime_us) = readings_us(source, host_us, stored);
         // Release 0.2.0 stored no time.
         let last_ran_us = if stored.last_ran_us > 0 { stored.last_ran_us } else { log_time_us };
         let floor_us = by_uptime_us.unwrap_or(last_ran_us);
