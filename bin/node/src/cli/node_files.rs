@@ -130,11 +130,12 @@ pub(crate) fn free_name(path: &Path) -> PathBuf {
     names.find(|it| it.symlink_metadata().is_err()).expect("a name is free")
 }
 
-/// Renames a directory to a free name beside it, and returns that.
-pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf, NodeError> {
-    // An operator has put this directory back, and the reason for its deletion has ended.
+/// Renames a directory to a free name beside it, and returns that. `is_marked` is set if the caller has just marked it
+/// for deletion.
+pub(crate) fn set_aside(dir: &Path, is_marked: bool) -> Result<PathBuf, NodeError> {
+    // Any other marker is from before an operator put this directory back.
     let marker = old_data::marker_path(dir);
-    if marker.exists() {
+    if !is_marked && marker.exists() {
         durable_fs::remove_file(&marker)?;
     }
     let kept = free_name(dir);

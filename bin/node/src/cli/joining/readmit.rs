@@ -114,7 +114,7 @@ fn set_data_aside(dir: &Path, cluster: ClusterId, owner: Owner) -> Result<(), No
     if let Some(used) = &used {
         // A repeated command would not find the directory once it is renamed.
         let is_marked = mark(used, cluster, owner);
-        let kept = node_files::set_aside(used)?;
+        let kept = node_files::set_aside(used, is_marked)?;
         note(&format!("The old data is now in {}. {}", kept.display(), fate(&kept, is_marked)));
     }
     let dir = used.as_deref().unwrap_or(dir);

@@ -46,7 +46,7 @@ pub(crate) fn command(RetireArgs { host }: &RetireArgs) -> Result<String, NodeEr
 
     let mut kept = Vec::new();
     if data.exists() {
-        kept.push(node_files::set_aside(&data)?);
+        kept.push(node_files::set_aside(&data, false)?);
     }
     kept.extend(config.as_ref().map(|it| it.node.data_dir.clone()).filter(|dir| dir.exists()));
     if !removed.is_empty() {
