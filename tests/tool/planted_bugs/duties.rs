@@ -54,8 +54,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Clocks(200),
         changes: &[(
             "chat",
-            "|row| row.time_us).«max(confirmed)»",
-            "max(confirmed).min(by_date())",
+            "table.aged(rest_us).map(|row| row.time_us).max(confirmed)",
+            "table.aged(rest_us).map(|row| row.time_us).max(confirmed).min(by_date())",
         )],
     },
     Mutant {
