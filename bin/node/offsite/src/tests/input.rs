@@ -156,9 +156,9 @@ fn credentials_are_read_from_the_json_of_aws_and_minio() {
     let minio =
         r#"{"url":"https://s3.example.org","accessKey":"id","secretKey":"secret","api":"s3v4"}"#;
     for text in [aws, minio] {
-        let (key, _) = crate::Credentials::parse(text.as_bytes()).unwrap();
+        let (key, _) = Credentials::parse(text.as_bytes()).unwrap();
         assert_eq!((key.id.as_str(), key.secret.as_str()), ("id", "secret"));
     }
-    let error = crate::Credentials::parse(aws.replace('}', "").as_bytes()).unwrap_err();
+    let error = Credentials::parse(aws.replace('}', "").as_bytes()).unwrap_err();
     assert!(error.starts_with("it is not valid JSON") && !error.contains("secret"), "{error}");
 }
