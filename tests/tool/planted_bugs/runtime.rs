@@ -81,7 +81,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[(
             RUNTIME,
             "used: Running::at(source, «used_us»),",
-            "with_offset_us.max(floor_us)",
+            "host_us.saturating_add_signed(offset_us).max(floor_us)",
         )],
     },
     Mutant {
