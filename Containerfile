@@ -4,7 +4,7 @@
 #
 # `--build-context builder=DIR` replaces the first stage with DIR/rootfs, as made by packaging/rootfs.
 
-FROM docker.io/library/rust:1.95-bookworm AS builder
+FROM docker.io/library/rust:1.100-bookworm AS builder
 WORKDIR /src
 COPY . .
 RUN cargo build --locked --release --bin node --bin chatctl \

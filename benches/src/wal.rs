@@ -192,7 +192,7 @@ pub fn run(workload: Workload, limit: Limit, log: &impl Append) -> Result<Figure
 }
 
 fn take_one(left: &AtomicU64) -> bool {
-    left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
+    left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
 }
 
 /// Returns this process's user and system CPU time.

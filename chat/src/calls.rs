@@ -69,7 +69,7 @@ impl State {
         pattern: &str,
     ) -> ExecResult {
         self.check_permission(by, Permission::RenameTeam)?;
-        is_call_url(pattern).then_some(()).ok_or(Rejection::Malformed)?;
+        is_call_url(pattern).ok_or(Rejection::Malformed)?;
         if self.call_url == pattern {
             return Ok((CommandResponse::SettingChanged, None));
         }

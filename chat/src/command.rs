@@ -23,7 +23,7 @@ mod team_action;
 use alloc::{borrow::ToOwned, boxed::Box, format, string::String, vec::Vec};
 use core::fmt;
 
-use postcard::ser_flavors::Flavor;
+use postcard::{BufferFull, DeserializerError, UnexpectedEnd, ser_flavors::Flavor};
 use serde::{Deserialize, Serialize};
 
 use self::class::{Class, ERASES, NONE, RESERVE};
@@ -369,7 +369,7 @@ impl Command {
     /// Never: every part of a command can be encoded.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        match postcard::to_extend(self, Vec::with_capacity(USUAL_BYTES)) {
+        match postcard::serialize_with_flavor(self, Vec::with_capacity(USUAL_BYTES)) {
             Ok(bytes) => bytes,
             Err(error) => unreachable!("a command encodes: {error}"),
         }
@@ -429,30 +429,33 @@ struct Expected<'a>(&'a [u8]);
 impl Flavor for Expected<'_> {
     /// Whether everything matched.
     type Output = bool;
+    /// The output differs.
+    type PushError = BufferFull;
+    type FinalizeError = !;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
         // Most output is single bytes or short numbers, where a slice comparison would cost a call each.
         let rest = self.0.split_first().filter(|(first, _)| **first == byte);
-        self.0 = rest.ok_or(postcard::Error::SerializeBufferFull)?.1;
+        self.0 = rest.ok_or(BufferFull)?.1;
         Ok(())
     }
 
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), BufferFull> {
         if bytes.len() <= size_of::<u64>() {
             return bytes.iter().try_for_each(|byte| self.try_push(*byte));
         }
-        self.0 = self.0.strip_prefix(bytes).ok_or(postcard::Error::SerializeBufferFull)?;
+        self.0 = self.0.strip_prefix(bytes).ok_or(BufferFull)?;
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<bool> {
+    fn finalize(self) -> Result<bool, !> {
         Ok(self.0.is_empty())
     }
 }
 
 /// Maps a postcard error. The only custom error that serde raises for these types is an unknown variant index.
-pub(crate) fn reason(error: postcard::Error) -> DecodeError {
-    if error == postcard::Error::SerdeDeCustom {
+pub(crate) fn reason(error: DeserializerError<UnexpectedEnd, !>) -> DecodeError {
+    if matches!(error, DeserializerError::Custom(_)) {
         DecodeError::UpgradeNeeded
     } else {
         DecodeError::Malformed

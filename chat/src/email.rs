@@ -274,7 +274,7 @@ impl State {
     ) -> Result<(), Rejection> {
         self.check_permission(by, Permission::IssueClaimLinks)?;
         let account = self.existing_user(user)?;
-        self.is_claimable(account).then_some(()).ok_or(Rejection::NotClaimable)?;
+        self.is_claimable(account).ok_or(Rejection::NotClaimable)?;
         self.check_address_unknown(to)?;
         self.check_mail(entry, to, Purpose::Claim(account))?;
         // An earlier link may have gone to the wrong person.

@@ -133,7 +133,7 @@ impl State {
     ) -> ExecResult {
         self.check_permission(by, Permission::Suspend)?;
         let guest = self.existing_user(user)?;
-        self.is_guest(guest).then_some(()).ok_or(Rejection::NotAGuest)?;
+        self.is_guest(guest).ok_or(Rejection::NotAGuest)?;
         let first = self.hidden_channels(by, guest).next();
         let event = first.and_then(|id| {
             let left = self.leave_channel(entry, guest, id);

@@ -23,13 +23,15 @@ struct Fnv(u64);
 
 impl Flavor for Fnv {
     type Output = u64;
+    type PushError = !;
+    type FinalizeError = !;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), !> {
         self.0 = (self.0 ^ u64::from(byte)).wrapping_mul(PRIME);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<u64> {
+    fn finalize(self) -> Result<u64, !> {
         Ok(self.0)
     }
 }

@@ -446,7 +446,7 @@ pub fn emoji(text: &str) -> Result<(), Rejection> {
 /// Extracts the name from `:name:`, the syntax for a custom emoji.
 #[must_use]
 pub fn custom_emoji_name(text: &str) -> Option<&str> {
-    text.strip_prefix(':')?.strip_suffix(':').filter(|name| is_name(name))
+    text.strip_circumfix(':', ':').filter(|name| is_name(name))
 }
 
 /// Validates a stored reaction: an [`emoji`], or a custom emoji that may since have been removed.

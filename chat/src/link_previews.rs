@@ -233,10 +233,7 @@ impl State {
         let queued = self.queued_links().find(|it| it.body == body);
         match (step, queued) {
             (&PreviewStep::BeginImage(format, bytes), Some(queued)) => {
-                (1..=IMAGE_BYTES_MAX)
-                    .contains(&bytes)
-                    .then_some(())
-                    .ok_or(Rejection::FileInvalid)?;
+                (1..=IMAGE_BYTES_MAX).contains(&bytes).ok_or(Rejection::FileInvalid)?;
                 self.check_not_deleted(queued.author)?;
                 let file = NewFile {
                     name: "link-preview".into(),

@@ -9,7 +9,7 @@ use crate::{
 
 impl State {
     pub(crate) fn record_node_id(&mut self, id: u64) -> Result<(), Rejection> {
-        (id > 0).then_some(()).ok_or(Rejection::Malformed)?;
+        (id > 0).ok_or(Rejection::Malformed)?;
         self.highest_node_id = self.highest_node_id.max(id);
         Ok(())
     }

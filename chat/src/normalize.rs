@@ -179,6 +179,8 @@ const fn ends_line(c: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -188,7 +190,7 @@ mod tests {
         }
         // Input that was always accepted stays unchanged, so that a retry is still the same request.
         for stored in ["", "  one\n\ttwo \n", "\u{feff}one"] {
-            assert!(matches!(text(stored), Cow::Borrowed(same) if same == stored), "{stored:?}");
+            assert_matches!(text(stored), Cow::Borrowed(same) if same == stored, "{stored:?}");
         }
         assert_eq!(text("\u{1b}[1;31mred\u{1b}[0m \u{1b}[mplain"), "red plain");
         for obeyed in ["\u{1b}[2J", "a\u{1b}", "\u{1b}]0;title\u{7}"] {

@@ -83,7 +83,7 @@ pub fn check_keywords<'a>(words: impl Iterator<Item = &'a str>) -> Result<(), Re
             && (1..=KEYWORD_BYTES_MAX).contains(&word.len())
             && !word.contains(|c: char| c == ',' || c.is_control())
     };
-    words.enumerate().all(is_valid).then_some(()).ok_or(Rejection::KeywordsInvalid)
+    words.enumerate().all(is_valid).ok_or(Rejection::KeywordsInvalid)
 }
 
 impl State {

@@ -204,7 +204,7 @@ impl State {
         step: &OffsiteStep,
     ) -> Result<(), Rejection> {
         let next = self.offsite.after(step, entry.time_us).ok_or(Rejection::OutOfOrder)?;
-        next.fits().then_some(()).ok_or(Rejection::Malformed)?;
+        next.fits().ok_or(Rejection::Malformed)?;
         if next.revision != self.offsite.revision {
             self.audit_system(entry, AuditAction::OffsiteSet { enabled: next.setting().is_some() });
             // The former credentials must also leave the disks.

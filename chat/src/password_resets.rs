@@ -83,9 +83,9 @@ impl State {
         if let Some(known) = self.find_link(&token) {
             // A retry changes nothing, even after the link was used.
             let is_retry = known.account == account && known.issuer == Some(NO_ACCOUNT);
-            return is_retry.then_some(()).ok_or(Rejection::Malformed);
+            return is_retry.ok_or(Rejection::Malformed);
         }
-        self.is_undeleted(account).then_some(()).ok_or(Rejection::NoSuchUser)?;
+        self.is_undeleted(account).ok_or(Rejection::NoSuchUser)?;
         self.check_resettable(account)?;
         let expires_us = entry.time_us + RESCUE_LIFETIME_US;
         let link = ResetLink { account, expires_us, is_used: false, issuer: Some(NO_ACCOUNT) };

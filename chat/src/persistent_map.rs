@@ -284,7 +284,7 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
 fn position_in<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
     // Two passes of independent loads. A binary search would wait for five dependent loads.
     let mut slot = 0;
-    for some in leaf.chunks_exact(STRIDE) {
+    for some in leaf.as_chunks::<STRIDE>().0 {
         slot += STRIDE * usize::from(some[STRIDE - 1].0.borrow() < key);
     }
     for (known, _) in &leaf[slot..leaf.len().min(slot + STRIDE - 1)] {

@@ -378,7 +378,7 @@ impl State {
 
     /// Gives every action in a restored cluster a whole period again.
     pub(crate) fn restart_undo_periods(&mut self, entry: Entry) -> Result<(), Rejection> {
-        self.undo.is_restored.then_some(()).ok_or(Rejection::NoSuchPendingAction)?;
+        self.undo.is_restored.ok_or(Rejection::NoSuchPendingAction)?;
         let earliest_us = entry.clock_us + self.undo.within_us;
         self.undo.postpone(|due_us| due_us.max(earliest_us));
         self.undo.change_all(|it| {

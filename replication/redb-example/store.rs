@@ -130,7 +130,7 @@ impl StateMachine for Store {
     fn flush(&mut self, index: u64) -> io::Result<()> {
         self.error.take().map_or(Ok(()), |error| Err(io::Error::other(error)))?;
         let (_, database) = self.database.take().ok_or(io::ErrorKind::NotFound)?;
-        let sessions = postcard::to_allocvec(&self.sessions).map_err(io::Error::other)?;
+        let sessions = postcard::to_vec(&self.sessions).map_err(io::Error::other)?;
         self.commit(database, (index, &sessions)).map_err(|error| {
             if let redb::Error::Io(error) = error { error } else { io::Error::other(error) }
         })
@@ -154,7 +154,7 @@ impl StateMachine for Store {
             out.write(&u32::try_from(bytes.len() + 1).map_err(Sink::error)?.to_le_bytes())?;
             out.write(bytes)
         };
-        write(&postcard::to_allocvec(&self.sessions).map_err(Sink::error)?)?;
+        write(&postcard::to_vec(&self.sessions).map_err(Sink::error)?)?;
         if let Some((rows, _)) = &self.database {
             for row in rows.iter().map_err(Sink::error)? {
                 let (key, value) = row.map_err(Sink::error)?;

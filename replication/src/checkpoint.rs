@@ -101,9 +101,12 @@ impl CheckpointHeader {
         };
         let configs: Vec<_> = self.configs.iter().map(config).collect();
         let bytes = if self.lineage == Lineage::default() {
-            postcard::to_extend(&configs, vec![0, 0, 0, 0, 1])
+            postcard::serialize_with_flavor(&configs, vec![0, 0, 0, 0, 1])
         } else {
-            postcard::to_extend(&(configs, self.lineage.to_wire()), vec![0, 0, 0, 0, FORMAT])
+            postcard::serialize_with_flavor(
+                &(configs, self.lineage.to_wire()),
+                vec![0, 0, 0, 0, FORMAT],
+            )
         };
         let mut bytes = bytes.expect("plain structs always encode into memory");
         let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("configurations are small");
@@ -148,12 +151,13 @@ impl CheckpointHeader {
                 return Ok(Self::decode(head).map(|head| (head, end as u64)));
             }
         }
-        Ok(Err(malformed(postcard::Error::DeserializeUnexpectedEnd)))
+        Ok(Err(DecodeError::truncated(WHAT)))
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let malformed = |source| DecodeError::Malformed { what: WHAT, source };
         let (configs, lineage): (Vec<ConfigV1<'_>>, _) = match bytes.split_first() {
-            None => return Err(malformed(postcard::Error::DeserializeUnexpectedEnd)),
+            None => return Err(DecodeError::truncated(WHAT)),
             Some((0, _)) => {
                 return Err(DecodeError::Invalid { what: "the format of a checkpoint" });
             }
@@ -174,10 +178,6 @@ impl CheckpointHeader {
     }
 }
 
-const fn malformed(source: postcard::Error) -> DecodeError {
-    DecodeError::Malformed { what: WHAT, source }
-}
-
 /// Iterates over the chunks that `read` returns, starting at `offset`.
 pub fn read_chunks<E>(
     read: impl Fn(u64, usize) -> Result<Bytes, E>,
@@ -194,7 +194,7 @@ pub fn read_chunks<E>(
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
+    use std::assert_matches;
 
     use super::*;
 
@@ -216,7 +216,7 @@ mod tests {
             for bytes_max in [1, 7, 1000] {
                 let read = |offset: u64, _: usize| {
                     let rest = bytes.slice(usize::try_from(offset).unwrap()..);
-                    Ok::<_, Infallible>(rest.slice(..rest.len().min(bytes_max)))
+                    Ok::<_, !>(rest.slice(..rest.len().min(bytes_max)))
                 };
                 let Ok(found) = CheckpointHeader::read(read);
                 let (found, state_at) = found.unwrap();
@@ -237,15 +237,15 @@ mod tests {
         let read_all = |bytes: &'static [u8]| {
             let read = |offset: u64, _: usize| {
                 let from = usize::try_from(offset).unwrap().min(bytes.len());
-                Ok::<_, Infallible>(Bytes::from_static(&bytes[from..]))
+                Ok::<_, !>(Bytes::from_static(&bytes[from..]))
             };
             let Ok(found) = CheckpointHeader::read(read);
             found
         };
         for bytes in [&b""[..], b"\x01", b"\x01\0\0\0", b"\0\0\0\0", b"\x02\0\0\0\x01\xff"] {
-            assert!(matches!(read_all(bytes), Err(DecodeError::Malformed { .. })), "{bytes:?}");
+            assert_matches!(read_all(bytes), Err(DecodeError::Malformed { .. }), "{bytes:?}");
         }
-        assert!(matches!(read_all(b"\x02\0\0\0\0\0"), Err(DecodeError::Invalid { .. })));
+        assert_matches!(read_all(b"\x02\0\0\0\0\0"), Err(DecodeError::Invalid { .. }));
         let newer = read_all(b"\x03\0\0\0\x03??the state").unwrap_err().to_string();
         assert!(
             newer.ends_with("has format 3, newer than 2, the newest known here: upgrade this node")

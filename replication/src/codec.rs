@@ -165,8 +165,8 @@ pub fn encode(packet: &Packet) -> Result<Bytes, TooLarge> {
     let wire = v1::Packet::from(packet);
     let mut frame = Vec::with_capacity(bytes.saturating_add(SMALL_BYTES));
     frame.extend_from_slice(&[0, 0, 0, 0, MAGIC, FORMAT]);
-    let mut frame =
-        postcard::to_extend(&wire, frame).expect("plain structs always encode into memory");
+    let mut frame = postcard::serialize_with_flavor(&wire, frame)
+        .expect("plain structs always encode into memory");
     let found = frame.len().saturating_sub(LENGTH_BYTES);
     assert!(found <= FRAME_BYTES_MAX, "the limits on the parts keep the frame within its limit");
     let length = u32::try_from(found).expect("a frame is far shorter than 4 GiB");
@@ -196,8 +196,7 @@ pub fn split(stream: &mut BytesMut) -> Result<Option<Bytes>, DecodeError> {
 /// # Errors
 /// Unless the frame is exactly one packet within the size limits, with intact entries.
 pub fn decode(mut frame: Bytes) -> Result<Packet, DecodeError> {
-    let short =
-        DecodeError::Malformed { what: WHAT, source: postcard::Error::DeserializeUnexpectedEnd };
+    let short = DecodeError::truncated(WHAT);
     let Some(prefix) = frame.first_chunk::<LENGTH_BYTES>() else { return Err(short) };
     let length = body_bytes(*prefix)?;
     frame.advance(LENGTH_BYTES);

@@ -1,5 +1,7 @@
 //! Errors from decoding bytes read from disk or received from a peer.
 
+use postcard::{DeserializerError, UnexpectedEnd};
+
 /// A decoding failure. Decoders return one of these for any invalid input, and never panic.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum DecodeError {
@@ -9,7 +11,7 @@ pub enum DecodeError {
         /// The structure being decoded.
         what: &'static str,
         /// The decoder's error.
-        source: postcard::Error,
+        source: DeserializerError<UnexpectedEnd, !>,
     },
     /// Bytes remain after the value.
     #[error("{bytes} trailing bytes after a {what}")]
@@ -59,4 +61,12 @@ pub enum DecodeError {
         /// The newest format known here.
         known: u8,
     },
+}
+
+impl DecodeError {
+    /// The bytes end in the middle of `what`.
+    pub(crate) const fn truncated(what: &'static str) -> Self {
+        let source = DeserializerError::Decode(postcard::DecodeError::Pop(UnexpectedEnd));
+        Self::Malformed { what, source }
+    }
 }

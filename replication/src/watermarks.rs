@@ -38,7 +38,7 @@ impl Watermark {
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
     pub fn append_to(self, bytes: Vec<u8>) -> Vec<u8> {
-        postcard::to_extend(&WatermarkV1::from(self), bytes)
+        postcard::serialize_with_flavor(&WatermarkV1::from(self), bytes)
             .expect("plain structs always encode into memory")
     }
 
@@ -136,19 +136,20 @@ impl Watermarks {
         });
         let EntryId { term, index } = self.committed;
         let watermarks = WatermarksV1 { committed: (term.0, index.0), disks: disks.collect() };
-        let bytes = postcard::to_extend(&watermarks, vec![FORMAT]);
+        let bytes = postcard::serialize_with_flavor(&watermarks, vec![FORMAT]);
         // Older builds ignore the clock offset and what follows it.
-        let bytes = bytes.and_then(|bytes| postcard::to_extend(&self.clock_ahead_s, bytes));
+        let bytes =
+            bytes.and_then(|bytes| postcard::serialize_with_flavor(&self.clock_ahead_s, bytes));
         let forks =
             self.forks().map(|(disk, index)| (disk.node.0, disk.store.0.to_be_bytes(), index.0));
         let bytes = bytes.and_then(|bytes| {
-            postcard::to_extend(
+            postcard::serialize_with_flavor(
                 &(self.last_ran_us, forks.collect::<Vec<ForkV1>>(), self.booted_us),
                 bytes,
             )
         });
         let rest = (UnusedV1::default(), self.clock_gap_us, !self.predates_own);
-        let bytes = bytes.and_then(|bytes| postcard::to_extend(&rest, bytes));
+        let bytes = bytes.and_then(|bytes| postcard::serialize_with_flavor(&rest, bytes));
         bytes.expect("plain structs always encode into memory")
     }
 

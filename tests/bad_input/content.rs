@@ -1,6 +1,9 @@
 //! Names, message bodies and topics: invalid ones are rejected, and valid ones are returned unchanged.
 
-use std::time::{Duration, Instant};
+use std::{
+    assert_matches,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
@@ -235,9 +238,9 @@ async fn topic_length_limits() {
         };
         assert_eq!(create("topic-long", &"t".repeat(1025)).await.error_code(422), "topic_invalid");
         let longest = create("topic-longest", &"t".repeat(1024)).await;
-        assert!(matches!(longest.status, 201 | 409), "{longest:?}");
+        assert_matches!(longest.status, 201 | 409, "{longest:?}");
         let marked = create("topic-marked", "<b>\u{202e}").await;
-        assert!(matches!(marked.status, 201 | 409), "{marked:?}");
+        assert_matches!(marked.status, 201 | 409, "{marked:?}");
         let found = target.get("/v1/channels/topic-marked", &target.bob).await;
         assert_eq!(found.json()["topic"], "<b>\u{202e}");
     })
@@ -262,7 +265,7 @@ async fn glob_patterns_cannot_cause_catastrophic_backtracking() {
         let long = "*".repeat(65);
         for pattern in [long.as_str(), "%5B", "%00", "%F0%9F%91%8D"] {
             let response = target.get(&format!("/v1/users?match={pattern}"), &target.alice).await;
-            assert!(matches!(response.status, 200 | 400 | 422), "{pattern}: {response:?}");
+            assert_matches!(response.status, 200 | 400 | 422, "{pattern}: {response:?}");
         }
     })
     .await;

@@ -1,6 +1,9 @@
 //! HTTP below the API: headers, bodies, framing, methods and paths.
 
-use std::time::{Duration, Instant};
+use std::{
+    assert_matches,
+    time::{Duration, Instant},
+};
 
 use serde_json::json;
 use tests::cluster::Cluster;
@@ -149,7 +152,7 @@ async fn oversized_header_line_is_rejected() {
         }
         let request = format!("GET /{long} HTTP/1.1\r\nHost: localhost\r\n\r\n");
         let status = target.raw(request.as_bytes()).await.first().status;
-        assert!(matches!(status, 414 | 431), "{status}");
+        assert_matches!(status, 414 | 431);
     })
     .await;
 }
@@ -341,7 +344,7 @@ async fn percent_encoding_in_paths_and_queries_is_validated() {
             ["/v1/channels/%", "/v1/channels/%zz", "/v1/channels/%ff", "/v1/users?limit=%31%00"]
         {
             let response = target.get(path, &target.alice).await;
-            assert!(matches!(response.status, 400 | 404), "{path}: {response:?}");
+            assert_matches!(response.status, 400 | 404, "{path}: {response:?}");
             response.error_code(response.status);
         }
     })

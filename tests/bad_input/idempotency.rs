@@ -1,6 +1,9 @@
 //! Idempotency and ordering guarantees, tested with misbehaving clients.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::{
+    assert_matches,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 use chatctl::{ClientError, Outgoing};
 use serde_json::{Value, json};
@@ -166,7 +169,7 @@ async fn sends_to_missing_or_left_conversations_fail() {
             let leave = format!("/v1/channels/{name}/leave");
             assert_eq!(target.post(&leave, &target.alice, &Value::Null).await.status, 204);
             let response = send(&format!("#{name}")).await;
-            assert!(matches!(response.status, 403 | 404), "{response:?}");
+            assert_matches!(response.status, 403 | 404, "{response:?}");
             response.error_code(response.status);
         }
     })

@@ -1,5 +1,7 @@
 //! Bodies and queries: unexpected JSON and out-of-range numbers.
 
+use std::assert_matches;
+
 use serde_json::json;
 
 use crate::node_under_test::with_shared_node;
@@ -76,7 +78,7 @@ async fn huge_numbers_are_rejected() {
         for id in ["", "-1", "+1", " 1", "1.0", "0x1", "18446744073709551616", "\u{661}"] {
             let body = json!({"to": "#general", "text": "a", "reply_to": id});
             let response = target.post("/v1/messages", &target.alice, &body).await;
-            assert!(matches!(response.status, 400 | 422), "{id:?}: {response:?}");
+            assert_matches!(response.status, 400 | 422, "{id:?}: {response:?}");
             response.error_code(response.status);
         }
         let largest = u64::MAX.to_string();
@@ -86,7 +88,7 @@ async fn huge_numbers_are_rejected() {
         // A position past the end may be clamped to the end.
         let mark = json!({"upto": u64::MAX});
         let response = target.post("/v1/channels/general/read", &target.alice, &mark).await;
-        assert!(matches!(response.status, 204 | 422), "{response:?}");
+        assert_matches!(response.status, 204 | 422, "{response:?}");
     })
     .await;
 }

@@ -1,6 +1,9 @@
 //! Passwords and tokens: failed authentication leaks nothing and does not affect other users.
 
-use std::time::{Duration, Instant};
+use std::{
+    assert_matches,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
@@ -142,10 +145,7 @@ async fn invalid_tokens_are_rejected() {
         for header in headers {
             let response = target.call("GET", "/v1/me", &[("Authorization", &header)], None).await;
             let code = response.error_code(401);
-            assert!(
-                matches!(code.as_str(), "unauthenticated" | "session_ended"),
-                "{header}: {code}"
-            );
+            assert_matches!(code.as_str(), "unauthenticated" | "session_ended", "{header}: {code}");
             assert_eq!(response.header("www-authenticate"), Some("Bearer"));
         }
     })
@@ -158,7 +158,7 @@ async fn token_in_a_url_or_cookie_does_not_authenticate() {
         let token = &target.alice;
         for name in ["token", "access_token", "authorization", "bearer", "key"] {
             let response = target.call("GET", &format!("/v1/me?{name}={token}"), &[], None).await;
-            assert!(matches!(response.status, 400 | 401), "{response:?}");
+            assert_matches!(response.status, 400 | 401, "{response:?}");
             response.error_code(response.status);
         }
         for cookie in [format!("__Host-holdfast={token}"), format!("token={token}")] {
@@ -169,7 +169,7 @@ async fn token_in_a_url_or_cookie_does_not_authenticate() {
         }
         let user_info = format!("http://{token}@{}/v1/me", target.address);
         let response = target.call("GET", &user_info, &[], None).await;
-        assert!(matches!(response.status, 400 | 401), "{response:?}");
+        assert_matches!(response.status, 400 | 401, "{response:?}");
         let twice = [("Authorization", "Bearer x"), ("Authorization", &format!("Bearer {token}"))];
         target.call("GET", "/v1/me", &twice, None).await.error_code(401);
     })
@@ -238,7 +238,7 @@ async fn token_gives_no_access_to_other_users_data() {
 
         let private = json!({"name": "private", "private": true});
         let made = target.post("/v1/channels", &target.owner, &private).await;
-        assert!(matches!(made.status, 201 | 409), "{made:?}");
+        assert_matches!(made.status, 201 | 409, "{made:?}");
         for path in [
             "/v1/channels/private",
             "/v1/channels/private/messages",

@@ -13,8 +13,6 @@
 //! - `peer_port`: the peer port
 //! - `mutated_requests`: mutated requests
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod content;
 mod http;
 mod http2;

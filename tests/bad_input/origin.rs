@@ -1,5 +1,7 @@
 //! Cross-site requests: other web sites can neither change nor read anything through a browser.
 
+use std::assert_matches;
+
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
 
@@ -55,7 +57,7 @@ async fn foreign_host_is_rejected() {
                 let bearer = format!("Bearer {}", target.alice);
                 let headers = [("Host", host), ("Authorization", bearer.as_str())];
                 let response = target.call("GET", path, &headers, None).await;
-                assert!(matches!(response.status, 400 | 403), "{host:?} {path}: {response:?}");
+                assert_matches!(response.status, 400 | 403, "{host:?} {path}: {response:?}");
                 assert_not_shared(&response);
             }
         }
@@ -237,7 +239,7 @@ async fn invalid_cookies_are_rejected() {
         // With two cookies of the same name, at most one is used and the node does not crash.
         let headers = [("Cookie", doubled.as_str()), ("Sec-Fetch-Site", "same-origin")];
         let response = target.call("POST", "/v1/token", &headers, None).await;
-        assert!(matches!(response.status, 200 | 401), "{response:?}");
+        assert_matches!(response.status, 200 | 401, "{response:?}");
     })
     .await;
 }

@@ -1,6 +1,7 @@
 //! `chatctl` never writes untrusted control characters to the terminal, even if the node is hostile.
 
 use std::{
+    assert_matches,
     net::SocketAddr,
     path::Path,
     process::{Command, Output, Stdio},
@@ -259,7 +260,7 @@ async fn other_users_text_is_escaped() {
         let topic = ACCEPTED.replace('\n', " ");
         let body = json!({"name": "shown", "topic": topic});
         let made = target.post("/v1/channels", &target.owner, &body).await;
-        assert!(matches!(made.status, 201 | 409), "{made:?}");
+        assert_matches!(made.status, 201 | 409, "{made:?}");
         let login = run(home.path(), target.address, &["login", "bob"]).await;
         assert!(login.status.success(), "{}", String::from_utf8_lossy(&login.stderr));
         for command in [&["read", "@owner"][..], &["read"], &["inbox"], &["channels"], &["users"]] {

@@ -1,6 +1,9 @@
 //! Invalid WebSocket frames. The node always reports why it closes a socket.
 
-use std::time::{Duration, Instant};
+use std::{
+    assert_matches,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
 use tokio::{
@@ -348,7 +351,7 @@ async fn compression_extension_is_declined() {
         let (from, to) = stream.into_split();
         let mut socket = Socket { from, to };
         socket.write(&frame_of(TEXT | 0x40, b"\xaaV*\xa9,HU\xb2R")).await;
-        assert!(matches!(socket.frame().await, Frame::Close(..) | Frame::Json(_) | Frame::End));
+        assert_matches!(socket.frame().await, Frame::Close(..) | Frame::Json(_) | Frame::End);
     })
     .await;
 }

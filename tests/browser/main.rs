@@ -12,8 +12,6 @@
 //! - `sign_in`: two-factor authentication and single sign-on
 //! - `scenarios`: other user workflows
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod everyday;
 mod guests;
 mod import;

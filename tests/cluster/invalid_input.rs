@@ -1,7 +1,7 @@
 //! Wrong input is refused with a clear message, and nothing is lost.
 
 use std::{
-    fs,
+    assert_matches, fs,
     path::Path,
     process::{Command, Output},
 };
@@ -43,7 +43,7 @@ fn an_unknown_key_is_named_with_its_line() {
 async fn a_port_or_directory_in_use_is_refused_and_the_first_node_keeps_serving() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let (code, message) = refused_start(&cluster.node_dir(1));
-    assert!(matches!(code, Some(1 | 2)), "{message}");
+    assert_matches!(code, Some(1 | 2), "{message}");
     assert!(message.contains("in use") || message.contains("held by another"), "{message}");
 
     let other = Cluster::init(PROGRAMS, 1);

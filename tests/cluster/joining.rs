@@ -50,7 +50,6 @@ impl Process {
 }
 
 impl Drop for Process {
-    #[expect(clippy::print_stdout, reason = "a failed test shows the output")]
     fn drop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();

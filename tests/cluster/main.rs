@@ -51,8 +51,6 @@
 //! - `uploads`: `chatctl` uploads exactly what it reads
 //! - `wal_tools`: `node wal inspect`, `verify` and `repair`
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod access_tokens;
 mod all_or_nothing;
 mod asset_headers;

@@ -1,6 +1,6 @@
 //! Adding, removing and replacing nodes, and leadership transfer, under write load.
 
-use std::process::Output;
+use std::{assert_matches, process::Output};
 
 use chatctl::{Client, ClusterStatus};
 use reqwest::StatusCode;
@@ -194,7 +194,7 @@ async fn leadership_moves_on_request_and_no_send_fails() {
     let refused =
         cli.run(&cluster, &["--timeout", "2s", "cluster", "transfer", &leader.to_string()]);
     // The timeout is so short that the outcome may be unknown.
-    assert!(matches!(refused.status.code(), Some(3 | 5)), "{refused:?}");
+    assert_matches!(refused.status.code(), Some(3 | 5), "{refused:?}");
     assert_ne!(cluster.leader(&owner).await, leader);
     cli.stdout(&cluster, &["cluster", "drain", &leader.to_string(), "--undo"]);
     let stdout = cli.stdout(&cluster, &["cluster", "transfer", &leader.to_string()]);

@@ -211,7 +211,7 @@ fn is_name(name: &str) -> bool {
 }
 
 fn check_labels(labels: &str) {
-    let inner = labels.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).expect("braces");
+    let inner = labels.strip_circumfix('{', '}').expect("braces");
     for label in inner.split("\",") {
         let (name, value) = label.split_once("=\"").expect("a label has a value");
         let value = value.trim_end_matches('"');

@@ -14,8 +14,6 @@
 //! - `library`: the public API of `wal` and the client library
 //! - `manual`: the commands that the manual prints
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod api;
 mod cli;
 mod fact;

@@ -35,7 +35,7 @@ pub(crate) fn facts(example: &str) -> Facts {
 
 /// Parses a table's header, which is commented out if the whole table is optional.
 fn table_name(line: &str) -> Option<&str> {
-    let header = line.trim_start_matches("# ").strip_prefix('[')?.strip_suffix(']')?;
+    let header = line.trim_start_matches("# ").strip_circumfix('[', ']')?;
     Some(header.trim_matches(['[', ']']))
 }
 

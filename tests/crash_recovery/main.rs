@@ -2,8 +2,6 @@
 //!
 //! Labels such as `F16` and `trap 11` refer to the rules in `docs/internals/pitfalls.md`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod archive_corruption;
 mod archive_crash;
 mod archive_golden;

@@ -1,5 +1,7 @@
 //! Segments that a burst of large syncs allocates without writing zeros.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{Contents, Model, open, small},
     sim::disk::SimDisk,
@@ -124,7 +126,7 @@ fn a_failed_conversion_stops_the_log_until_a_restart() {
     let mut run = Run::in_burst();
     run.disk.set_free_bytes(0);
     assert!(run.commit(1).unwrap_err().is_full());
-    assert!(matches!(run.log.sync(), Err(Error::Poisoned)));
+    assert_matches!(run.log.sync(), Err(Error::Poisoned));
     let mut run = run.crash();
     run.log.upkeep().unwrap();
     run.commit(1).unwrap();

@@ -1,5 +1,7 @@
 //! Fails each I/O call of a workload in turn, for each kind of call, with an I/O error and with a full disk.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::{Call, Fault, SimDisk},
@@ -110,7 +112,7 @@ fn a_full_disk_of_any_size_loses_nothing() {
             Ok(()) => served += 1,
             Err(error) => {
                 refused += 1;
-                assert!(matches!(error, Error::Io { .. }), "{kib} KiB: {error}");
+                assert_matches!(error, Error::Io { .. }, "{kib} KiB: {error}");
             }
         }
         disk.crash();

@@ -1,6 +1,6 @@
 //! Failed writes and syncs, a full disk, garbage after a crash.
 
-use std::collections::BTreeSet;
+use std::{assert_matches, collections::BTreeSet};
 
 use simulator::{
     crash::{Contents, Model, Random, open, small},
@@ -27,13 +27,13 @@ fn failed_write_or_sync_is_never_retried() {
         fail(&disk, 0);
         log.stage(2, entry(2, 100));
         let failed = log.write().and_then(|()| log.sync());
-        assert!(matches!(failed, Err(Error::Io { .. })), "{failed:?}");
+        assert_matches!(failed, Err(Error::Io { .. }));
         let calls = disk.calls();
-        assert!(matches!(log.write(), Err(Error::Poisoned)));
-        assert!(matches!(log.sync(), Err(Error::Poisoned)));
-        assert!(matches!(log.upkeep(), Err(Error::Poisoned)));
-        assert!(matches!(log.reader().read(1, 1, 9), Err(Error::Poisoned)));
-        assert!(matches!(log.close(), Err(Error::Poisoned)));
+        assert_matches!(log.write(), Err(Error::Poisoned));
+        assert_matches!(log.sync(), Err(Error::Poisoned));
+        assert_matches!(log.upkeep(), Err(Error::Poisoned));
+        assert_matches!(log.reader().read(1, 1, 9), Err(Error::Poisoned));
+        assert_matches!(log.close(), Err(Error::Poisoned));
         assert_eq!(disk.calls(), calls, "the disk was not touched again");
     }
 }
@@ -223,7 +223,7 @@ fn garbage_is_never_returned_as_data() {
 fn a_lock_is_released_when_its_process_dies() {
     let disk = SimDisk::new(8);
     let (_log, _) = open(&disk, &small()).unwrap();
-    assert!(matches!(Log::open(disk.io(), small()), Err(Error::Locked { .. })));
+    assert_matches!(Log::open(disk.io(), small()), Err(Error::Locked { .. }));
     disk.kill();
     open(&disk, &small()).unwrap();
 }

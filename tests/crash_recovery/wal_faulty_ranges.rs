@@ -1,6 +1,8 @@
 //! Tests of faulty ranges. The first batch of each segment, called the segment start, lists them, and recovery must
 //! also cope with losing that list.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{open, small},
     sim::disk::SimDisk,
@@ -114,10 +116,10 @@ fn range_found_at_the_limit_waits_for_a_free_slot() {
     assert!(recovery.is_whole(), "all segments are recovered from footers: {recovery:?}");
     let reader = log.reader();
     for index in (1..last).step_by(2) {
-        assert!(matches!(reader.entry(index), Err(Error::Faulty { .. })), "entry {index}");
+        assert_matches!(reader.entry(index), Err(Error::Faulty { .. }), "entry {index}");
     }
     assert_eq!(reader.faulty().len(), FAULTY_RANGES_MAX);
-    assert!(matches!(reader.entry(last), Err(Error::Damaged { .. })), "no more can be listed");
+    assert_matches!(reader.entry(last), Err(Error::Damaged { .. }), "no more can be listed");
     // Append until the active segment has no space left for the repair.
     let (mut ticket, mut index) = (0, recovery.last.0);
     let segments = reader.stats().segments;
@@ -130,7 +132,7 @@ fn range_found_at_the_limit_waits_for_a_free_slot() {
     }
     let segments = reader.stats().segments;
     log.stage(ticket + 1, Op::Repair(large.clone()));
-    assert!(matches!(reader.entry(last), Err(Error::Faulty { .. })), "the repair frees a slot");
+    assert_matches!(reader.entry(last), Err(Error::Faulty { .. }), "the repair frees a slot");
     log.write().unwrap();
     assert_eq!(log.sync().unwrap(), ticket + 1);
     assert_eq!(reader.stats().segments, segments + 1, "the repair starts a new segment");
@@ -140,6 +142,6 @@ fn range_found_at_the_limit_waits_for_a_free_slot() {
     let (log, recovery) = open(&disk, &small()).unwrap();
     assert_eq!(recovery.faulty.len(), FAULTY_RANGES_MAX - 1);
     assert_eq!(log.reader().entry(1).unwrap(), Some(large));
-    assert!(matches!(log.reader().entry(last), Err(Error::Faulty { .. })));
+    assert_matches!(log.reader().entry(last), Err(Error::Faulty { .. }));
     assert_eq!(log.reader().faulty().len(), FAULTY_RANGES_MAX);
 }

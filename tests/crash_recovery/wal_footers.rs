@@ -1,6 +1,8 @@
 //! Crash tests of segment footers. A footer lets recovery skip the scan of a segment, and must never contradict the
 //! segment's batches.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::SimDisk,
@@ -139,8 +141,8 @@ fn a_failed_footer_stops_the_log() {
         }
         fail(&disk, 0);
         log.upkeep().unwrap_err();
-        assert!(matches!(log.upkeep(), Err(Error::Poisoned)));
-        assert!(matches!(log.write(), Err(Error::Poisoned)));
+        assert_matches!(log.upkeep(), Err(Error::Poisoned));
+        assert_matches!(log.write(), Err(Error::Poisoned));
         drop(log);
         disk.crash();
         disk.clear_faults();

@@ -3,7 +3,7 @@
 //! `tests/golden/README.md` explains how the files are made and read. After an intended change, regenerate them:
 //! `GOLDEN=write cargo test -p crash-recovery golden`.
 
-use std::{fmt::Write as _, fs, path::PathBuf, sync::Arc};
+use std::{assert_matches, fmt::Write as _, fs, path::PathBuf, sync::Arc};
 
 use simulator::{crash::checksums::fix_checksums, sim::disk::SimDisk};
 use wal::{Entry, EntryKind, Error, HardState, Identity, Log, Op, Options, TailVerdict, Vote};
@@ -318,7 +318,7 @@ fn golden_bytes_of_a_later_version_are_refused() {
         file.write_at(&bytes, at).unwrap();
         file.sync_data().unwrap();
         let error = open(&disk).unwrap_err();
-        assert!(matches!(error, Error::Version { found: 2, supported: 1, .. }), "{name}: {error}");
+        assert_matches!(error, Error::Version { found: 2, supported: 1, .. }, "{name}: {error}");
         assert!(error.to_string().contains("use a newer version"), "{error}");
         assert!(error.to_string().contains(name), "{error}");
     }

@@ -1,6 +1,6 @@
 //! Disks with logical sectors of 4,096 bytes, on which a torn write may destroy the whole sector.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use simulator::{
     crash::{IDENTITY, open, small},
@@ -171,7 +171,7 @@ fn a_torn_tail_is_zeroed_if_it_has_its_own_sectors() {
         let disk = disk.fork(1);
         disk.crash_with(&choices);
         let (_, recovery) = open(&disk, &small()).unwrap();
-        assert!(matches!(recovery.tail, TailVerdict::Torn { cut_bytes: 4096.. }), "{recovery:?}");
+        assert_matches!(recovery.tail, TailVerdict::Torn { cut_bytes: 4096.. }, "{recovery:?}");
         assert!(disk.bytes(SEGMENT) == before);
     }
 }

@@ -1,5 +1,7 @@
 //! Tests of the log's limits on bindings and segments.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{open, small},
     sim::disk::SimDisk,
@@ -48,7 +50,7 @@ fn full_manifest_is_reported() {
             Err(error) => break error,
         }
     };
-    assert!(matches!(error, Error::TooManySegments { limit: 1850, .. }), "{error}");
+    assert_matches!(error, Error::TooManySegments { limit: 1850, .. });
     assert_eq!(last, 2 * 1850);
     drop(log);
     disk.crash();

@@ -1,6 +1,8 @@
 //! Recovery when `MANIFEST` or `VOTE` is damaged. Each of these files holds two copies of its contents, called
 //! slots.
 
+use std::assert_matches;
+
 use simulator::{
     crash::{IDENTITY, open, small},
     sim::disk::SimDisk,
@@ -139,7 +141,7 @@ const LOSSES: [Loss; 3] = [
 fn expect_rebuilt(recovery: &Recovery, name: &str, what: &str) {
     let [rebuilt] = &recovery.rebuilt[..] else { panic!("{what}: {recovery:?}") };
     assert!(rebuilt.path.ends_with(name), "{what}: {rebuilt:?}");
-    assert!(matches!(rebuilt.damage, Damage::FileMissing | Damage::BothSlots), "{what}");
+    assert_matches!(rebuilt.damage, Damage::FileMissing | Damage::BothSlots, "{what}");
 }
 
 #[track_caller]

@@ -1,6 +1,6 @@
 //! The behaviour of a damaged log before and after its faulty entries are repaired.
 
-use std::collections::BTreeSet;
+use std::{assert_matches, collections::BTreeSet};
 
 use simulator::{
     crash::{Contents, Model, Random, open, small},
@@ -209,10 +209,7 @@ pub(crate) fn appended() -> (SimDisk, Original) {
         let vote = wal::Vote { node: batch, store: 1 };
         stage(
             &mut log,
-            Op::HardState(wal::HardState {
-                term,
-                voted_for: Some(vote).filter(|_| batch % 5 == 4),
-            }),
+            Op::HardState(wal::HardState { term, voted_for: (batch % 5 == 4).then_some(vote) }),
         );
         let entries = (batch * 3 + 1..=batch * 3 + 3).map(|index| {
             let kind = if index % 10 == 0 { EntryKind::Config } else { EntryKind::Command };
@@ -374,7 +371,7 @@ fn a_read_that_finds_damage_marks_it_for_repair() {
     let reader = log.reader();
     assert_eq!(reader.faulty(), []);
     let error = reader.entry(1).unwrap_err();
-    assert!(matches!(error, Error::Faulty { index: 1, .. }), "{error}");
+    assert_matches!(error, Error::Faulty { index: 1, .. });
     let range = reader.faulty()[0];
     assert_eq!((range.first, range.last, range.term()), (1, 1, Some(1)));
     assert_eq!(reader.read(2, 30, usize::MAX).unwrap(), entries[1..]);

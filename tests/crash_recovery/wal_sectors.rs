@@ -1,6 +1,6 @@
 //! Sector-level faults: torn batches, misdirected sectors, and corruption after a read.
 
-use std::{ops::RangeInclusive, sync::Arc};
+use std::{assert_matches, ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use simulator::{
@@ -105,7 +105,7 @@ fn copy_of_old_batch_after_the_end_is_ignored() {
         disk.misdirect((SEGMENT, from), (SEGMENT, past_end));
         let (last, recovery) = last_of(&disk).unwrap();
         assert_eq!(last, 3, "sector {from}");
-        assert!(matches!(recovery.tail, TailVerdict::Torn { .. }), "{:?}", recovery.tail);
+        assert_matches!(recovery.tail, TailVerdict::Torn { .. }, "{:?}", recovery.tail);
     }
 }
 
@@ -136,7 +136,7 @@ fn tail_lost_without_trace_is_detected() {
     batches[2].iter().for_each(|&sector| disk.zero_sector(SEGMENT, sector));
     match open(&disk, &small()) {
         Ok((_, recovery)) => assert!(!recovery.is_whole(), "{recovery:?}"),
-        Err(error) => assert!(matches!(error, Error::Damaged { .. }), "{error}"),
+        Err(error) => assert_matches!(error, Error::Damaged { .. }),
     }
 }
 
@@ -159,7 +159,7 @@ fn clean_shutdown_applies_only_to_its_own_epoch() {
     disk.corrupt(SEGMENT, new.unwrap() * SECTOR_BYTES as u64 + 9, 1);
     match open(&disk, &small()) {
         Ok((_, recovery)) => assert!(!recovery.is_whole(), "{recovery:?}"),
-        Err(error) => assert!(matches!(error, Error::Damaged { .. }), "{error}"),
+        Err(error) => assert_matches!(error, Error::Damaged { .. }),
     }
 }
 
@@ -218,7 +218,7 @@ fn acknowledged_batch_is_never_truncated() {
         for _ in 0..3 {
             match open(&disk, &small()) {
                 Ok((_, recovery)) => assert!(!recovery.is_whole(), "sector {lost}"),
-                Err(error) => assert!(matches!(error, Error::Damaged { .. }), "{error}"),
+                Err(error) => assert_matches!(error, Error::Damaged { .. }),
             }
             disk.crash();
             let now = disk.used_sectors(SEGMENT);

@@ -1,7 +1,5 @@
 //! The product's promises on real processes. `tests/cluster` has the features and the rarer failures.
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod backup;
 mod crashes;
 #[cfg(target_os = "linux")] // It needs loopback addresses beyond 127.0.0.1.

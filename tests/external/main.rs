@@ -22,9 +22,6 @@
 //! - `uploads`: uploads and downloads with curl and `tus-js-client`, and through nginx
 //! - `webhooks`: Alertmanager, Apprise, `slack_sdk` and curl post to a hook, and no alert is lost in a failover
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output explains a failure")]
-
 mod acme;
 mod api_guide;
 mod bolt;

@@ -70,7 +70,7 @@ async fn the_python_client_uses_every_tool_in_both_generations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_typescript_client_posts_exactly_once_while_the_leader_is_killed() {
     require(program("node", "nodejs"));
-    require(Path::new(DIR).join("node_modules").is_dir().then_some(()).ok_or_else(|| Missing {
+    require(Path::new(DIR).join("node_modules").is_dir().ok_or_else(|| Missing {
         why: "the MCP client for TypeScript is missing".to_owned(),
         fix: "npm ci --prefix tests/external/mcp".to_owned(),
     }));

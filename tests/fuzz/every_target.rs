@@ -1,8 +1,6 @@
 //! Runs every fuzz target on its corpus and on a fixed number of mutations, which keeps both working. For
 //! coverage-guided fuzzing, use `cargo fuzz-all`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 #[cfg(feature = "node-parsers")]
 mod conversion;
 mod mentions;

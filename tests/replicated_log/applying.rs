@@ -1,6 +1,7 @@
 //! State machines that are slow, large or wrong, and readers that hold the state.
 
 use std::{
+    assert_matches,
     path::Path,
     sync::{Arc, Mutex},
     thread,
@@ -139,9 +140,7 @@ async fn a_node_with_another_initial_state_stops() {
     let right = [probe.open(&directories[0]).await, probe.open(&directories[1]).await];
     let wrong = Probe { hash: 1, ..Probe::default() }.open(&directories[2]).await;
     let stopped = timeout(PATIENCE, wrong.stopped()).await.unwrap();
-    assert!(
-        matches!(&stopped, Stopped::Failed(error) if error.kind() == ErrorKind::StateMachine),
-        "{stopped:?}"
-    );
+    assert_matches!(&stopped, Stopped::Failed(error) if error.kind() == ErrorKind::StateMachine,
+        "{stopped:?}");
     until("a commit", async || right[0].propose(Vec::new(), Pace::Now).await.ok()).await;
 }

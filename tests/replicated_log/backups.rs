@@ -1,6 +1,7 @@
 //! Backups, restores, and recovery from one directory.
 
 use std::{
+    assert_matches,
     collections::BTreeMap,
     fs::{self, File},
     path::{Path, PathBuf},
@@ -177,7 +178,7 @@ async fn a_restored_cluster_and_its_new_members_keep_the_feature_level() {
     let joiner = create_node(&new, 2, &address).unwrap();
     let two = open(&joiner, 20).await.unwrap();
     one.change(Change::Add(member(2, &address)), PATIENCE).await.unwrap();
-    assert!(matches!(timeout(PATIENCE, two.stopped()).await.unwrap(), Stopped::Transferred));
+    assert_matches!(timeout(PATIENCE, two.stopped()).await.unwrap(), Stopped::Transferred);
     let two = open(&joiner, 20).await.unwrap();
     until("a commit", async || two.propose(Vec::new(), Pace::Now).await.ok()).await;
 }

@@ -1,6 +1,7 @@
 //! A node whose state is wrong spreads nothing, and heals itself.
 
 use std::{
+    assert_matches,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -26,7 +27,7 @@ fn damage(directory: &Path) {
     let (index, mut rows): (u64, Vec<u8>) =
         postcard::from_bytes(&fs::read(&path).unwrap()).unwrap();
     rows[0] ^= 2;
-    fs::write(path, postcard::to_allocvec(&(index, rows)).unwrap()).unwrap();
+    fs::write(path, postcard::to_vec(&(index, rows)).unwrap()).unwrap();
 }
 
 async fn open_all(directories: &[PathBuf]) -> Vec<Log> {
@@ -62,7 +63,7 @@ pub(super) async fn open_caught_up(directory: &Path) -> Log {
         let log = open(directory).await;
         match try_rows(&log).await {
             Ok(_) => return log,
-            Err(stopped) => assert!(matches!(stopped, Stopped::Transferred), "{stopped:?}"),
+            Err(stopped) => assert_matches!(stopped, Stopped::Transferred),
         }
     }
 }
@@ -85,7 +86,7 @@ async fn checkpoint(logs: &[Log]) {
 
 async fn stops_to_open_again(log: &Log) {
     let stopped = timeout(PATIENCE, log.stopped()).await;
-    assert!(matches!(stopped, Ok(Stopped::Transferred)), "{stopped:?}");
+    assert_matches!(stopped, Ok(Stopped::Transferred));
 }
 
 async fn is_compacted(log: &Log) -> bool {

@@ -1,6 +1,6 @@
 //! Opening, closing, changing and watching a node.
 
-use std::{fs, time::Duration};
+use std::{assert_matches, fs, time::Duration};
 
 use replicated_log::{
     BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, COMMAND_BYTES_MAX, Change, ChangeError, Consistency,
@@ -43,7 +43,7 @@ async fn a_node_reports_its_life_from_the_election_to_its_end() {
         (status.role, status.leader, status.leads, status.is_available),
         (Role::Follower, None, false, false)
     );
-    assert!(matches!(log.wait_for(|status| status.leads).await, Err(ReadError::Stopped)));
+    assert_matches!(log.wait_for(|status| status.leads).await, Err(ReadError::Stopped));
     assert_eq!(propose(0).await.unwrap_err(), ProposeFailure::NotAccepted(ProposeError::Draining));
     let change = log.change(Change::Transfer(None), Duration::MAX).await;
     assert_eq!(change, Err(ChangeError::Refused(ProposeError::Draining)));

@@ -1,7 +1,7 @@
 //! The promises of the README, with several nodes in one process.
 
 use std::{
-    fs,
+    assert_matches, fs,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -33,7 +33,7 @@ impl StateMachine for Kept {
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_allocvec(&self.0).unwrap())
+        out.write(&postcard::to_vec(&self.0).unwrap())
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
@@ -134,12 +134,9 @@ async fn commands_are_followed_kept_through_compaction_and_recovered() {
 
     let in_use = Log::open(options(&directories[0]), Kept::default()).await.unwrap_err();
     assert_eq!(in_use.kind(), ErrorKind::InUse, "{in_use}");
-    assert!(matches!(log.close().await, Stopped::Closed));
-    assert!(matches!(log.read(Consistency::Stale).await, Err(ReadError::Stopped)));
-    assert!(matches!(
-        log.propose(Vec::new(), Pace::Now).await,
-        Err(ProposeFailure::NotAccepted(_))
-    ));
+    assert_matches!(log.close().await, Stopped::Closed);
+    assert_matches!(log.read(Consistency::Stale).await, Err(ReadError::Stopped));
+    assert_matches!(log.propose(Vec::new(), Pace::Now).await, Err(ProposeFailure::NotAccepted(_)));
 
     let log = open(&directories[0]).await;
     assert_eq!(log.read(Consistency::AtLeast(dropped)).await.unwrap().0, [kept]);
@@ -173,7 +170,7 @@ async fn a_node_gets_back_lost_checkpoints_and_a_lost_directory() {
     let replacement = create_node(directory.path().join("cluster"), 3, &nodes[2].1).unwrap();
     let three = open(&replacement).await;
     one.change(Change::Replace(NodeId(3), None), PATIENCE).await.unwrap();
-    assert!(matches!(timeout(PATIENCE, three.stopped()).await.unwrap(), Stopped::Transferred));
+    assert_matches!(timeout(PATIENCE, three.stopped()).await.unwrap(), Stopped::Transferred);
     let three = open(&replacement).await;
     assert_eq!(three.entries(vec![kept]).await.unwrap()[0].bytes, "+kept");
     until("redundancy", async || (one.status().survives.len() == 3).then_some(())).await;
@@ -184,7 +181,7 @@ async fn a_node_gets_back_lost_checkpoints_and_a_lost_directory() {
         until("the outage", async || Some(one.status().needs).filter(|needs| needs.len() == 2))
             .await;
     assert_eq!(needs, [[NodeId(2)], [NodeId(3)]]);
-    assert!(matches!(one.read(Consistency::Linearizable).await, Err(ReadError::NoLeader)));
+    assert_matches!(one.read(Consistency::Linearizable).await, Err(ReadError::NoLeader));
     assert!(one.read(Consistency::Stale).await.unwrap().0.contains(&kept));
     one.close().await;
 }

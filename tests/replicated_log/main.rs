@@ -1,5 +1,4 @@
 //! Tests of the public interface, with real sockets and disks.
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod applying;
 mod backups;

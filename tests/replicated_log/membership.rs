@@ -1,6 +1,6 @@
 //! Nodes that join or lose their data after the members have changed. None of them has seeds.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use std::{assert_matches, collections::BTreeMap, fs, path::PathBuf};
 
 use replicated_log::{
     Change, Consistency, LEVEL_MIN, NodeId, Pace, Role, Setting, Stopped, create_node, member,
@@ -74,7 +74,7 @@ impl Cluster {
         until(&format!("node {node} to catch up"), async || {
             if self.logs[&node].read(Consistency::Stale).await.is_err() {
                 let stopped = self.logs[&node].stopped().await;
-                assert!(matches!(stopped, Stopped::Transferred), "{stopped:?}");
+                assert_matches!(stopped, Stopped::Transferred);
                 self.open([node]).await;
             }
             let status = self.logs[&node].status();

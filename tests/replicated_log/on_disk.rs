@@ -1,6 +1,7 @@
 //! A state on disk, whose database is one file.
 
 use std::{
+    assert_matches,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -64,7 +65,7 @@ impl StateMachine for Rows {
         } else if self.has_fault("broken") {
             return Err(io::ErrorKind::InvalidData.into());
         }
-        fs::write(self.directory.join("rows"), postcard::to_allocvec(&(index, &self.rows)).unwrap())
+        fs::write(self.directory.join("rows"), postcard::to_vec(&(index, &self.rows)).unwrap())
     }
 
     fn reopen(directory: &Path) -> io::Result<Option<(Self, u64)>> {
@@ -184,7 +185,7 @@ async fn a_new_voter_and_a_restored_cluster_read_every_row() {
     let second = create_node(path("cluster"), 2, &address).unwrap();
     let new: Log = open(&second).await;
     log.change(Change::Add(member(2, &address)), PATIENCE).await.unwrap();
-    assert!(matches!(timeout(PATIENCE, new.stopped()).await.unwrap(), Stopped::Transferred));
+    assert_matches!(timeout(PATIENCE, new.stopped()).await.unwrap(), Stopped::Transferred);
     assert!(!has_valid_mark(&second));
     log.backup(File::create(path("running")).unwrap()).await.unwrap();
     let new = super::disputes::open_caught_up(&second).await;
@@ -210,7 +211,7 @@ async fn a_failed_flush_stops_the_node_before_the_outcome() {
         commit(&log, b"a").await;
         let fault = fault(&nodes[0], name);
         assert_eq!(log.propose(b"b".into(), Pace::Now).await.unwrap_err(), ProposeFailure::Unknown);
-        assert!(matches!(log.stopped().await, Stopped::Failed(it) if it.kind() == ErrorKind::Io));
+        assert_matches!(log.stopped().await, Stopped::Failed(it) if it.kind() == ErrorKind::Io);
         log.read(Consistency::Stale).await.unwrap_err();
         drop(fault);
         let state = state_of(&nodes[0]).await;

@@ -50,7 +50,7 @@ impl<const FROM: u16> StateMachine for List<FROM> {
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_allocvec(&self.0).map_err(Sink::error)?)
+        out.write(&postcard::to_vec(&self.0).map_err(Sink::error)?)
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {

@@ -1,6 +1,7 @@
 //! A version of an application that loads another state than it has stored destroys nothing.
 
 use std::{
+    assert_matches,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -44,7 +45,7 @@ impl<const DROPS: bool, const IS_CANONICAL: bool> StateMachine for Note<DROPS, I
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_allocvec(&(self.index, self.value)).unwrap())
+        out.write(&postcard::to_vec(&(self.index, self.value)).unwrap())
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
@@ -186,7 +187,7 @@ async fn join<S: StateMachine + Default>(
 
 /// Waits for a state transfer, and returns the state that the node then starts from.
 async fn transferred(log: ReplicatedLog<Good>, directory: &Path) -> Good {
-    assert!(matches!(timeout(PATIENCE, log.stopped()).await, Ok(Stopped::Transferred)));
+    assert_matches!(timeout(PATIENCE, log.stopped()).await, Ok(Stopped::Transferred));
     let log = open::<Good>(directory).await;
     let state = Good::clone(&log.read(Consistency::Stale).await.unwrap());
     log.close().await;
@@ -200,7 +201,7 @@ async fn a_lossy_loader_adopts_no_transferred_checkpoint() {
     let (log, directory) = join::<Lossy>(root.path(), &leader).await;
     let reason = failure(&log).await;
     assert!(reason.contains(LOSSY), "{reason}");
-    assert!(matches!(log.close().await, Stopped::Closed));
+    assert_matches!(log.close().await, Stopped::Closed);
     assert!(transferred(open(&directory).await, &directory).await.index.is_some());
     leader.close().await;
 }

@@ -1,5 +1,7 @@
 //! Exact effect sequences: the order of writes and sends, and the tickets that sends wait for.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
 use replication::{
@@ -225,7 +227,7 @@ fn forward_response_carries_the_entry_id() {
     one.sync();
     let body = Bytes::from_static(b"hi");
     let effects = one.receive(3, Message::Forward { id: 9, body: body.clone() });
-    assert!(matches!(effects[0], Effect::Persist { ticket: Ticket(3), .. }));
+    assert_matches!(effects[0], Effect::Persist { ticket: Ticket(3), .. });
     let response = Message::Forwarded { id: 9, outcome: Ok(at(2, 2)) };
     assert_eq!(effects[1], send(3, response, 1));
     assert_eq!(
@@ -362,10 +364,8 @@ fn response_from_another_store_is_ignored() {
     );
     one.receive(2, appended(2, 2));
     let effects = one.receive_from(wiped, request);
-    assert!(
-        matches!(&effects[..], [Effect::Send { to, message, .. }] if *to == wiped && *message == response),
-        "the leader reports the bound store: {effects:?}"
-    );
+    assert_matches!(&effects[..], [Effect::Send { to, message, .. }] if *to == wiped && *message == response,
+        "the leader reports the bound store: {effects:?}");
 }
 
 #[test]

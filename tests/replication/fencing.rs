@@ -1,6 +1,6 @@
 //! The schedule of fence commands, a node's own pauses, and shrinking under `min_copies 2`.
 
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use election::{Micros, NodeId};
 use replication::{FenceMethod, Input, Mode, Settings};
@@ -155,7 +155,7 @@ fn paused_follower_fences_only_in_its_own_turns() {
     pause(&mut cluster, follower, millis(6_000));
     // Its turns start 5.7 s and 15.7 s after the last message; the leader's is at 10.7 s.
     let starts = run_failing_commands(&mut cluster, 0, 12_000);
-    assert!(matches!(starts[..], [(_, 9_600..=9_750)]), "{starts:?}");
+    assert_matches!(starts[..], [(_, 9_600..=9_750)], "{starts:?}");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Fork detection in one replica: what waits for the comparison of lineages, and when a node stops.
 
+use std::assert_matches;
+
 use election::{Index, Micros, NodeId, Term};
 use replication::{
     Boot, Effect, Effects, EpochId, EpochSpan, Fork, Halt, Input, LINEAGE_LEVEL, LineageReport,
@@ -37,8 +39,9 @@ fn boot(nodes: u64, committed: u64) -> Boot {
 fn linked(boot: Boot) -> Harness {
     let mut one = Harness::boot(boot);
     let effects = one.input(Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) });
-    assert!(
-        matches!(effects[..], [Effect::Send { message: Message::Lineage(_), .. }]),
+    assert_matches!(
+        effects[..],
+        [Effect::Send { message: Message::Lineage(_), .. }],
         "{effects:?}"
     );
     one
@@ -147,7 +150,7 @@ fn a_follower_that_is_catching_up_does_not_stop_for_a_forked_peer() {
 fn forked_sole_voter_stops_only_if_it_is_not_yet_leader() {
     let forked = report(8, span(OTHER, 4, 8), true);
     let mut starting = linked(boot(1, 6));
-    assert!(matches!(halt(&outlast_grace(&mut starting, &forked)), Some(Halt::Forked { .. })));
+    assert_matches!(halt(&outlast_grace(&mut starting, &forked)), Some(Halt::Forked { .. }));
 
     let mut leading = linked(boot(1, 6));
     outlast_grace(&mut leading, &report(8, span(OTHER, 4, 8), false));
@@ -171,12 +174,13 @@ fn a_peer_with_an_older_protocol_is_trusted_and_gets_no_epochs() {
     let mut one = linked(boot(3, 6));
     one.receive(2, heartbeat(2, 0, 1));
     let effects = one.input(Input::OldProtocol(voter(2)));
-    assert!(matches!(sent(&effects)[..], [Message::HeartbeatResponse { .. }]), "{effects:?}");
+    assert_matches!(sent(&effects)[..], [Message::HeartbeatResponse { .. }], "{effects:?}");
     let lost =
         FaultyRange { first: 5, last: 5, term_min: 2, term_max: 2, kind: FaultyKind::Corrupt };
     let effects = one.input(Input::Damaged { ranges: vec![lost] });
-    assert!(
-        matches!(sent(&effects)[..], [Message::RepairRequest { epoch: None, .. }]),
+    assert_matches!(
+        sent(&effects)[..],
+        [Message::RepairRequest { epoch: None, .. }],
         "{effects:?}"
     );
 }
@@ -192,11 +196,12 @@ fn an_uncommitted_tail_of_another_history_is_dropped_and_never_reused() {
     };
     let effects = one
         .receive(2, Message::Append { term, previous, commit, entries, epoch: span(OTHER, 4, 6) });
-    assert!(
-        matches!(effects[..], [.., Effect::Persist { op: Op::TruncateAfter(3), .. }, _]),
+    assert_matches!(
+        effects[..],
+        [.., Effect::Persist { op: Op::TruncateAfter(3), .. }, _],
         "{effects:?}"
     );
-    assert!(matches!(sent(&effects)[..], [Message::Conflict { .. }]));
+    assert_matches!(sent(&effects)[..], [Message::Conflict { .. }]);
     assert_eq!(commits(&effects), [0; 0]);
 }
 
@@ -212,11 +217,12 @@ fn a_repair_is_refused_to_a_log_of_another_history() {
         epoch: span(id, 4, 4),
     };
     let refused = one.receive(2, repair_request(OTHER));
-    assert!(
-        matches!(sent(&refused)[..], [Message::RepairResponse { holds: false, .. }]),
+    assert_matches!(
+        sent(&refused)[..],
+        [Message::RepairResponse { holds: false, .. }],
         "{refused:?}"
     );
-    assert!(matches!(one.receive(2, repair_request(OWN))[..], [Effect::Fetch { .. }]));
+    assert_matches!(one.receive(2, repair_request(OWN))[..], [Effect::Fetch { .. }]);
 }
 
 /// The link was compared before the fork began.

@@ -1,6 +1,6 @@
 //! The first start: binding stores to genesis voters.
 
-use std::collections::BTreeSet;
+use std::{assert_matches, collections::BTreeSet};
 
 use election::{Micros, NodeId, StoreId, VoterId};
 use replication::{Halt, Mode, Outcome};
@@ -43,7 +43,7 @@ fn four_of_five_can_start_and_the_fifth_is_bound_later() {
     let leader = cluster.leader().expect("four of five elect");
     let id = cluster.propose(leader, "before the fifth");
     cluster.run_for(millis(100));
-    assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)));
+    assert_matches!(cluster.outcomes[&id], Outcome::Committed(_));
     let known = |cluster: &Cluster| {
         let voters = cluster.replica(leader).status().config.voters;
         voters.iter().filter(|member| member.store.is_some()).count()
@@ -70,10 +70,8 @@ fn wiped_disk_cannot_reuse_its_node_id() {
         cluster.start(victim);
         cluster.run_for(millis(1_000));
         let halt = cluster.nodes[&victim].halt.clone();
-        assert!(
-            matches!(halt, Some(Halt::BoundElsewhere { by, bound }) if by != victim && bound == before),
-            "{halt:?}"
-        );
+        assert_matches!(halt, Some(Halt::BoundElsewhere { by, bound }) if by != victim && bound == before,
+            "{halt:?}");
         assert!(cluster.leader().is_some(), "the other two continue");
     }
 }

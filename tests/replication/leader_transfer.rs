@@ -1,5 +1,7 @@
 //! Leadership transfer: the choice and timing of the successor, and proposals in the meantime.
 
+use std::assert_matches;
+
 use election::{Index, Micros, NodeId, Term};
 use replication::{
     Change, DiskSpace, Effect, Effects, Fitness, Input, LinkEvent, Message, Outcome, ProposalId,
@@ -185,7 +187,7 @@ fn transfer_requested_at_a_follower_completes_there() {
         cluster.run_for(millis(50));
         assert_eq!(cluster.leader(), Some(to));
         let outcome = cluster.outcomes[&id];
-        assert!(matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Committed(_));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests of every queue and window at its limit.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use election::{Index, Micros};
 use replication::{
@@ -179,8 +181,9 @@ fn no_space_refuses_commands_and_nothing_else() {
     assert_eq!(follower.receive(2, heartbeat(2, 0, 2)).len(), 1, "heartbeats still get a response");
     let no_op = wal::Entry::new(1, 2, wal::EntryKind::NoOp, Bytes::new());
     let effects = follower.receive(2, append(2, at(0, 0), 0, vec![no_op]));
-    assert!(
-        matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }),
+    assert_matches!(
+        effects[0],
+        Effect::Persist { op: Op::Append(_), .. },
         "a no-op is accepted, because reads wait for it"
     );
 
@@ -201,7 +204,7 @@ fn no_space_refuses_commands_and_nothing_else() {
     assert_eq!(follower.receive(2, message.clone()), []);
     follower.input(Input::Space(DiskSpace::Enough));
     let effects = follower.receive(2, message);
-    assert!(matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }));
+    assert_matches!(effects[0], Effect::Persist { op: Op::Append(_), .. });
 }
 
 #[test]

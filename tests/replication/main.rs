@@ -2,7 +2,6 @@
 //! and random histories.
 
 #![expect(clippy::cast_possible_truncation, reason = "logs of tests are short")]
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests look for one effect among many")]
 
 mod cluster;

@@ -1,6 +1,6 @@
 //! Single-server membership changes: adding, removing and replacing nodes.
 
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use bytes::Bytes;
 use election::{HardState, Index, Micros, NodeId, Term};
@@ -20,7 +20,7 @@ fn write(cluster: &mut Cluster, what: &str) {
     let leader = cluster.leader().unwrap();
     let id = cluster.propose(leader, what);
     cluster.run_until(what, |cluster| cluster.outcomes.contains_key(&id));
-    assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)), "{what}");
+    assert_matches!(cluster.outcomes[&id], Outcome::Committed(_), "{what}");
 }
 
 /// Trap 25: a new node starts as a learner, and is promoted once it has kept up.
@@ -198,7 +198,7 @@ fn a_leader_is_removed_in_the_middle_of_a_promotion() {
     cluster.change(&Change::Add(member(4)));
     cluster.run_until("the promotion", |cluster| cluster.status(leader.0).config.voters.len() == 4);
     let id = cluster.reconfigure(leader, Change::Remove(leader));
-    assert!(matches!(cluster.outcomes[&id], Outcome::NotAccepted(_)), "its successor does it");
+    assert_matches!(cluster.outcomes[&id], Outcome::NotAccepted(_), "its successor does it");
     cluster.change(&Change::Remove(leader));
     cluster.run_for(millis(500));
     assert_eq!(cluster.nodes[&leader].halt, Some(Halt::Removed));

@@ -1,5 +1,7 @@
 //! Random histories in which nodes join, leave and have their disks replaced.
 
+use std::assert_matches;
+
 use election::{Micros, NodeId, VoterId};
 use replication::{Change, ClusterConfig, Halt, Member, Outcome, Role};
 use wal::EntryKind;
@@ -123,7 +125,7 @@ fn heal(cluster: &mut Cluster, seed: u64) {
     let leader = leader.unwrap_or_else(|| panic!("no leader, {}", history_text(cluster, seed)));
     let last = cluster.propose(leader, "last");
     cluster.run_for(millis(500));
-    assert!(matches!(cluster.outcomes[&last], Outcome::Committed(_)), "seed {seed}");
+    assert_matches!(cluster.outcomes[&last], Outcome::Committed(_), "seed {seed}");
     let config = cluster.config();
     for (node, this) in &cluster.nodes {
         let is_named =

@@ -1,6 +1,6 @@
 //! Membership changes on a single replica: rejections, quorum counting and notifications.
 
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use bytes::Bytes;
 use election::{HardState, Index, NodeId, StoreId, Term, VoterId};
@@ -573,6 +573,6 @@ fn unknown_node_can_be_elected_and_followed() {
         "{effects:?}"
     );
     let requested = one.propose(1, b"to the stranger");
-    assert!(matches!(&requested[..], [Effect::Send { to, message: Message::Forward { .. }, .. }]
-        if *to == candidate));
+    assert_matches!(&requested[..], [Effect::Send { to, message: Message::Forward { .. }, .. }]
+        if *to == candidate);
 }

@@ -1,5 +1,7 @@
 //! Random histories: message loss, duplication, reordering, partitions, and crashes that lose unsynced writes.
 
+use std::assert_matches;
+
 use election::{Index, Micros, NodeId};
 use replication::Input;
 
@@ -69,7 +71,7 @@ pub(super) fn random_history(seed: u64, faults: NetworkFaults, purges: bool) {
     let leader = cluster.leader().unwrap_or_else(|| panic!("seed {seed}: no leader"));
     let last = cluster.propose(leader, "last");
     cluster.run_for(Micros::from_millis(500));
-    assert!(matches!(cluster.outcomes[&last], replication::Outcome::Committed(_)));
+    assert_matches!(cluster.outcomes[&last], replication::Outcome::Committed(_));
     cluster.check_settled();
 }
 

@@ -1,5 +1,7 @@
 //! Shrinking to a sole voter and growing back. The survivor continues, and there are never two.
 
+use std::assert_matches;
+
 use election::{Micros, NodeId};
 use replication::{
     Change, DiskSpace, FenceMethod, Input, LinkEvent, Message, Mode, Outcome, ProposalId,
@@ -392,11 +394,7 @@ fn operator_cannot_remove_a_voter_with_a_sole_voter_right() {
     cluster.isolate(other);
     let id = cluster.reconfigure(leader, Change::Remove(other));
     cluster.run_for(millis(1_000));
-    assert!(
-        matches!(cluster.outcomes[&id], Outcome::NotAccepted(_)),
-        "{:?}",
-        cluster.outcomes[&id]
-    );
+    assert_matches!(cluster.outcomes[&id], Outcome::NotAccepted(_), "{:?}", cluster.outcomes[&id]);
     assert_eq!(numbers(&cluster.status(leader.0).config.voters), [1, 2]);
     cluster.heal();
     cluster.change(&Change::Remove(other));

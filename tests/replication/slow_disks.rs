@@ -1,5 +1,7 @@
 //! Elections on disks that need longer than `disk_stall` to store a vote.
 
+use std::assert_matches;
+
 use election::NodeId;
 use replication::{Outcome, Role};
 
@@ -22,7 +24,7 @@ fn nodes_with_slow_disks_elect_a_leader_and_keep_it() {
         let term = cluster.replica(leader).status().term;
         let id = cluster.propose(leader, "slow, but stored");
         cluster.run_for(millis(5_000));
-        assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)));
+        assert_matches!(cluster.outcomes[&id], Outcome::Committed(_));
         assert_eq!(cluster.replica(leader).status().term, term, "{count} nodes, seed {seed}");
         cluster.check_settled();
     }

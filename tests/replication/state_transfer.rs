@@ -1,6 +1,6 @@
 //! State transfer between real logs, over a link that loses responses.
 
-use std::{path::Path, sync::Arc};
+use std::{assert_matches, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use election::{Index, Random};
@@ -177,7 +177,7 @@ fn checkpoint_below_the_local_commit_index_is_ignored() {
     let mut transfer = here.transfer(id.index + 10, EPOCH);
     let TransferStep::Request(request) = transfer.next_step().unwrap() else { panic!() };
     let response = serve_transfer(&there.archive, &there.log.reader(), request).unwrap();
-    assert!(matches!(response, TransferResponse::Checkpoint(Some(_))), "{response:?}");
+    assert_matches!(response, TransferResponse::Checkpoint(Some(_)));
     assert!(!transfer.take(response).unwrap());
     assert_eq!(transfer.next_step().unwrap(), TransferStep::Request(TransferRequest::Checkpoint));
 }
@@ -249,7 +249,7 @@ fn without_a_lineage_local_entries_are_compared_before_they_are_reused() {
 fn a_checkpoint_of_another_epoch_is_never_adopted() {
     let ((there, _), here) = (source(), disk(2, 400));
     let end = run(&mut here.transfer(400, EpochId(8)), &there, EPOCH, |_| false);
-    assert!(matches!(end, TransferStep::Forked(Fork { differs_at: Index(1), .. })), "{end:?}");
+    assert_matches!(end, TransferStep::Forked(Fork { differs_at: Index(1), .. }));
     assert_eq!(here.archive.checkpoints(), vec![]);
 }
 
@@ -264,7 +264,7 @@ fn history_staged_from_another_history_is_discarded() {
     let mut transfer = here.transfer(0, EpochId::GENESIS);
     let is_halfway =
         |request| matches!(request, TransferRequest::History { after, .. } if after > Index(0));
-    assert!(matches!(run(&mut transfer, &other, EpochId(8), is_halfway), TransferStep::Request(_)));
+    assert_matches!(run(&mut transfer, &other, EpochId(8), is_halfway), TransferStep::Request(_));
     transfer.leave().unwrap();
     assert_eq!(run(&mut transfer, &there, EPOCH, |_| false), TransferStep::Done);
     for index in 1..=id.index {

@@ -1,5 +1,7 @@
 //! One test for each consensus pitfall (`docs/internals/pitfalls.md`) that the effect sequence tests do not cover.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Term, Ticket};
 use replication::{
@@ -111,7 +113,7 @@ fn trap_27_a_partial_partition_changes_no_leader() {
     assert_eq!(cluster.replica(leader).status().term, term);
     let id = cluster.propose(leader, "still here");
     cluster.run_for(millis(100));
-    assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)));
+    assert_matches!(cluster.outcomes[&id], Outcome::Committed(_));
 }
 
 #[test]
@@ -175,7 +177,7 @@ fn trap_32_leader_with_a_stalled_disk_steps_down() {
     cluster.nodes.get_mut(&old_leader).unwrap().stalled = true;
     let id = cluster.propose(old_leader, "it commits by the others' copies");
     cluster.run_for(millis(100));
-    assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)));
+    assert_matches!(cluster.outcomes[&id], Outcome::Committed(_));
     cluster.run_until("another leader", |cluster| {
         cluster.leader().is_some_and(|leader| leader != old_leader)
     });
@@ -295,7 +297,7 @@ fn trap_34_stopping_leader_transfers_without_losing_proposals() {
         // Its clients' later proposals are forwarded to the successor.
         let passed_on = cluster.propose(shutting_down, "passed on");
         cluster.run_for(millis(100));
-        assert!(matches!(cluster.outcomes[&passed_on], Outcome::Committed(_)));
+        assert_matches!(cluster.outcomes[&passed_on], Outcome::Committed(_));
         cluster.check_settled();
     }
 }
@@ -314,7 +316,7 @@ fn trap_34_transfer_without_a_successor_ends() {
     let id = alone.propose(NodeId(1), "the last");
     alone.input(NodeId(1), Input::Shutdown);
     alone.run_for(millis(5));
-    assert!(matches!(alone.outcomes[&id], Outcome::Committed(_)));
+    assert_matches!(alone.outcomes[&id], Outcome::Committed(_));
     assert_eq!(alone.replica(NodeId(1)).status().role, Role::Follower);
 }
 

@@ -49,8 +49,9 @@ fn confirm_on_terminal(team: &Team, flags: &[&str], answer: &str) -> (bool, Stri
 /// Runs `confirm-time --date` in a zone where it is about noon, with the date that is `days` ahead there.
 fn confirm_day(team: &Team, days: u64) -> Option<i32> {
     let now = Timestamp::now();
-    let zone = format!("NOON{}", now.to_zoned(TimeZone::UTC).hour() - 12);
-    let then = (now + Duration::from_hours(24 * days)).to_zoned(TimeZone::posix(&zone).unwrap());
+    let zone = format!("NOON{}", now.to_zoned_datetime(TimeZone::UTC).hour() - 12);
+    let then =
+        (now + Duration::from_hours(24 * days)).to_zoned_datetime(TimeZone::posix(&zone).unwrap());
     let mut command =
         team.cli.command(&["cluster", "confirm-time", "--date", &then.date().to_string()]);
     command.env("TZ", zone).output().unwrap().status.code()

@@ -24,8 +24,6 @@
 //!
 //! Labels such as `F16` refer to the rules in `docs/internals/pitfalls.md`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 mod addresses;
 mod backup_sync_order;
 mod backups;

@@ -11,6 +11,7 @@
 //! hosts. Skipped only where namespaces are forbidden. A run leaves a marker that CI checks.
 
 use std::{
+    assert_matches,
     fs::{self, File},
     path::PathBuf,
     process::{Child, Command, Output, Stdio},
@@ -61,8 +62,9 @@ async fn five_hosts_are_partitioned_and_healed() {
     let alone =
         ["--timeout", "2s", "--endpoint", "https://10.77.0.1:7411", "send", "#general", "x"];
     let refused = hosts[0].chatctl_with(&alone);
-    assert!(
-        matches!(refused.status.code(), Some(3 | 5)),
+    assert_matches!(
+        refused.status.code(),
+        Some(3 | 5),
         "the minority commits nothing: {refused:?}"
     );
 

@@ -3,6 +3,7 @@
 //! Skipped only where mounting is not allowed. A run leaves a marker that CI checks.
 
 use std::{
+    assert_matches,
     fs::{self, File},
     os::unix::fs::FileExt,
     path::Path,
@@ -88,7 +89,7 @@ fn scrub_finds_corruption_hidden_by_the_cache() {
     }
     let [found] = &found[..] else { panic!("{found:?}") };
     assert_eq!(found.entries, Some((index, index)), "{found}");
-    assert!(matches!(reader.entry(index), Err(Error::Faulty { .. })));
+    assert_matches!(reader.entry(index), Err(Error::Faulty { .. }));
     assert_eq!(reader.entry(index + 1).unwrap(), Some(entry(index + 1)));
     drop(entries);
 }

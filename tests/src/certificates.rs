@@ -1,7 +1,5 @@
 //! Short-lived node certificates, which the product does not issue.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 use std::{fs, path::Path, time::Duration};
 
 use engine::config::Config;

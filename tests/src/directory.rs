@@ -3,11 +3,7 @@
 //! Both have the service account and the group of `docs/operations/ldap.md`, with the members `ann` and `bob`. `eve` is
 //! no member.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::missing_panics_doc,
-    reason = "a failed step is a failed test"
-)]
+#![expect(clippy::missing_panics_doc, reason = "a failed step is a failed test")]
 
 use std::{
     fs::{self, File},
@@ -160,7 +156,7 @@ impl Directory {
         child.stdin.take().unwrap().write_all(ldif.as_bytes()).unwrap();
         let output = child.wait_with_output().unwrap();
         let error = || String::from_utf8_lossy(&output.stderr).into_owned();
-        output.status.success().then_some(()).ok_or_else(error)
+        output.status.success().ok_or_else(error)
     }
 }
 

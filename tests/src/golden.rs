@@ -1,6 +1,6 @@
 //! Opens the golden data of earlier releases, and compares a node's responses with the recorded ones.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{
     collections::BTreeMap,

@@ -8,8 +8,6 @@
 //! model       what must be readable, and what must be gone
 //! ```
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 mod model;
 mod procedures;
 mod site;

@@ -14,8 +14,6 @@
 //! - an acknowledged message is missing, unless a step has announced a loss and no intact disk had it;
 //! - a removed host has a later message.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 mod faults;
 mod hosts;
 mod operator;

@@ -3,8 +3,6 @@
 //! After every cut, the node must start by itself and log no damage. Every acknowledged message must be at its
 //! position, once, and every acknowledged deletion must hold.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 mod disk;
 mod machine;
 

@@ -1,6 +1,6 @@
 //! Clusters that purge their logs after a few messages.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{fs, path::PathBuf, sync::LazyLock};
 

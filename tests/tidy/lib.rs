@@ -1,10 +1,6 @@
 //! Reads the repository's files, for the tests that check them as text.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::missing_panics_doc,
-    reason = "an unreadable tree fails the test"
-)]
+#![expect(clippy::missing_panics_doc, reason = "an unreadable tree fails the test")]
 
 use std::{
     fs,

@@ -2,8 +2,6 @@
 //!
 //! The tests read the working tree as text, and each failure names the offending file.
 
-#![expect(clippy::unwrap_used, reason = "a tidy test fails loudly on an unreadable tree")]
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -331,13 +329,12 @@ fn crates_built_without_debug_assertions_have_none() {
 }
 
 #[test]
-fn unsafe_is_used_in_four_files() {
+fn unsafe_is_used_in_three_files() {
     let word = concat!("unsafe", "_code");
     let sources = all_sources().into_iter().filter(|(_, text)| text.contains(word));
     let places: BTreeSet<String> = sources.map(|(path, _)| path).collect();
-    // Returning memory to the OS, calling `adjtimex`, counting allocations in tests, and mapping a sealed segment.
+    // Calling `adjtimex`, counting allocations in tests, and mapping a sealed segment.
     let expected = [
-        "bin/node/engine/src/allocator.rs",
         "replication/runtime/src/threads/platform.rs",
         "tests/simulator/src/crash/allocations.rs",
         "wal/src/disk/io.rs",

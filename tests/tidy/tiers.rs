@@ -43,8 +43,7 @@ fn tiers() -> Vec<String> {
 fn add_modules(file: &Path, dir: &Path, found: &mut BTreeSet<PathBuf>) {
     let Ok(text) = fs::read_to_string(file) else { return };
     found.insert(file.to_owned());
-    let paths =
-        text.lines().filter_map(|line| line.strip_prefix("#[path = \"")?.strip_suffix("\"]"));
+    let paths = text.lines().filter_map(|line| line.strip_circumfix("#[path = \"", "\"]"));
     found.extend(paths.map(|path| file.with_file_name(path).canonicalize().unwrap()));
     for line in text.lines().filter(|line| line.starts_with("mod ") || line.starts_with("pub")) {
         if let Some(name) = line.split_once("mod ").and_then(|(_, name)| name.strip_suffix(';')) {

@@ -3,8 +3,6 @@
 //! The first argument selects a tool; `.cargo/config.toml` has an alias for each. Without one, this is one of the
 //! programs under test.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
-
 #[cfg(feature = "processes")]
 mod chaos;
 mod crash_states;

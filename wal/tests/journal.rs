@@ -5,6 +5,7 @@
 mod journal_store;
 
 use std::{
+    assert_matches,
     collections::BTreeMap,
     env, fs,
     io::{BufRead as _, BufReader, Write as _},
@@ -54,7 +55,7 @@ fn records_of_many_threads_are_recovered_at_their_indexes() {
     let journal = open(dir.path()).unwrap();
     assert_eq!(journal.indexes(), first..801);
     assert!(journal.read_from(first).map(Result::unwrap).eq(written.split_off(&first)));
-    assert!(matches!(journal.read_from(1).next(), Some(Err(JournalError::OutOfRange { .. }))));
+    assert_matches!(journal.read_from(1).next(), Some(Err(JournalError::OutOfRange { .. })));
 }
 
 #[test]
@@ -74,7 +75,7 @@ fn pushed_records_are_kept_whether_or_not_they_are_waited_for() {
     };
     assert_eq!((awaited, journal.indexes()), (900, 1..901));
     let too_large = journal.push([0; RECORD_BYTES_MAX + 1]);
-    assert!(matches!(too_large, Err(JournalError::TooLarge { .. })));
+    assert_matches!(too_large, Err(JournalError::TooLarge { .. }));
     journal.push(record(901)).unwrap();
     drop(journal);
 
@@ -88,7 +89,7 @@ fn pushed_records_are_kept_whether_or_not_they_are_waited_for() {
     journal.scan(902, &mut visit).unwrap();
     journal.drop_before(900).unwrap();
     for index in [0, 1, 903] {
-        assert!(matches!(journal.scan(index, &mut visit), Err(JournalError::OutOfRange { .. })));
+        assert_matches!(journal.scan(index, &mut visit), Err(JournalError::OutOfRange { .. }));
     }
     assert_eq!(next, 902);
     let refused = journal.scan(900, |_, _| Err(Box::<dyn std::error::Error>::from("refused")));
@@ -100,24 +101,24 @@ fn mistakes_are_errors_and_change_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path()).unwrap();
     let large = [0; RECORD_BYTES_MAX + 1];
-    assert!(matches!(journal.append_all([&b"a"[..], &large]), Err(JournalError::TooLarge { .. })));
+    assert_matches!(journal.append_all([&b"a"[..], &large]), Err(JournalError::TooLarge { .. }));
     assert_eq!(journal.append_all([""; 0]).unwrap(), 1..1);
     assert_eq!(journal.append_all([&large[1..], b""]).unwrap(), 1..3);
     assert_eq!(journal.read_from(3).count(), 0);
     for index in [0, 4, u64::MAX] {
-        assert!(matches!(
+        assert_matches!(
             Vec::from_iter(journal.read_from(index))[..],
             [Err(JournalError::OutOfRange { .. })]
-        ));
+        );
     }
-    assert!(matches!(journal.drop_before(4), Err(JournalError::OutOfRange { .. })));
-    assert!(matches!(open(dir.path()), Err(JournalError::Locked(_))));
-    assert!(matches!(open(&dir.path().join("no/parent")), Err(JournalError::Storage(_))));
+    assert_matches!(journal.drop_before(4), Err(JournalError::OutOfRange { .. }));
+    assert_matches!(open(dir.path()), Err(JournalError::Locked(_)));
+    assert_matches!(open(&dir.path().join("no/parent")), Err(JournalError::Storage(_)));
 
     let other = tempfile::tempdir().unwrap();
     let io: Arc<dyn Io> = Arc::new(RealIo::new(other.path()).unwrap());
     Log::create(&io, Identity { cluster: 1, node: 1, store: 1 }, &Options::default()).unwrap();
-    assert!(matches!(open(other.path()), Err(JournalError::NotAJournal(_))));
+    assert_matches!(open(other.path()), Err(JournalError::NotAJournal(_)));
 }
 
 #[test]
@@ -134,7 +135,7 @@ fn unrelated_files_with_the_names_of_a_journal_are_kept() {
         let path = dir.path().join(name);
         fs::write(&path, contents).unwrap();
         let error = open(dir.path()).unwrap_err();
-        assert!(matches!(&error, JournalError::ForeignFile(found) if *found == path), "{error}");
+        assert_matches!(&error, JournalError::ForeignFile(found) if *found == path);
         assert_eq!(fs::read(&path).unwrap(), contents);
         assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
     }
@@ -167,7 +168,7 @@ fn a_corrupt_record_is_reported() {
         }
     }
     let read = open(dir.path()).and_then(|it| it.read_from(1).collect::<Result<Vec<_>, _>>());
-    assert!(matches!(read, Err(JournalError::Corrupt { .. })), "{read:?}");
+    assert_matches!(read, Err(JournalError::Corrupt { .. }));
 }
 
 #[test]

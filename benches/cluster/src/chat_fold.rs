@@ -2,7 +2,7 @@
 //!
 //! Measures CPU time, to reduce the influence of other processes. Commands are generated in batches beforehand.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use benches::{Threshold, is_full_run, median, memory_bytes, millis, report_line, report_target};
@@ -85,12 +85,12 @@ fn measure_checkpoint(state: &State, rounds: usize) -> Result<()> {
         bytes.clear();
         let mut sink = |chunk: &[u8]| {
             bytes.extend_from_slice(chunk);
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         };
         let (span, wrote) = cpu_timed(|| copy.write_checkpoint(&mut sink));
         wrote?;
         written.push(millis(span));
-        let chunks = bytes.chunks(CHUNK_BYTES).map(Ok::<_, Infallible>);
+        let chunks = bytes.chunks(CHUNK_BYTES).map(Ok::<_, !>);
         let (span, again) = cpu_timed(|| State::read_checkpoint(chunks));
         ensure!(again?.at_level(NEWEST_LEVEL) == copy, "the checkpoint does not round-trip");
         read.push(millis(span));

@@ -67,7 +67,7 @@ struct RawProfile {
 impl Config {
     /// Resolves flags, environment, file and defaults.
     pub(crate) fn load(global: &Global) -> Result<Self, ClientError> {
-        let given = global.config.as_deref().filter(|path| !path.as_os_str().is_empty());
+        let given = global.config.as_deref().filter(|path| !path.is_empty());
         let file = given.map_or_else(default_file, |path| Some(path.to_owned()));
         let raw = match &file {
             Some(path) => read(path, given.is_some())?,

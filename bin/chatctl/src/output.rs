@@ -194,7 +194,7 @@ impl Output {
 
     pub(crate) fn format_time(&self, rfc3339: &str, format: &str) -> String {
         match rfc3339.parse::<Timestamp>() {
-            Ok(time) => time.to_zoned(self.zone.clone()).strftime(format).to_string(),
+            Ok(time) => time.to_zoned_datetime(self.zone.clone()).strftime(format).to_string(),
             Err(_invalid) => visible_line(rfc3339),
         }
     }

@@ -64,7 +64,7 @@ impl PartialFile {
         fs::rename(&self.path, final_path).map_err(io_error("creating", final_path))?;
         // Another process may now reuse the partial path, so it must not be removed.
         self.path = PathBuf::new();
-        let dir = final_path.parent().filter(|dir| !dir.as_os_str().is_empty());
+        let dir = final_path.parent().filter(|dir| !dir.is_empty());
         let dir = dir.unwrap_or_else(|| Path::new("."));
         File::open(dir).and_then(|dir| dir.sync_all()).map_err(io_error("writing", dir))
     }

@@ -13,7 +13,6 @@ use crate::{
 };
 
 /// Runs `chatctl` with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     ExitCode::from(run(std::env::args_os()))
 }

@@ -28,7 +28,6 @@ use crate::{
 };
 
 /// Runs the program. The process must exit afterwards.
-#[must_use]
 pub fn main() -> ExitCode {
     let cli = match args::parse() {
         Ok(cli) => cli,
@@ -52,7 +51,6 @@ pub fn main() -> ExitCode {
 }
 
 /// Runs the program as a build of the given feature level. Only for upgrade tests.
-#[must_use]
 pub fn main_at(level: u16) -> ExitCode {
     feature_level::set_for_test(level);
     main()

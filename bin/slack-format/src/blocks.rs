@@ -138,7 +138,7 @@ impl Cards {
         }
         self.move_footer_to_text();
         let labelled = text.split_once('\n').and_then(|(first, value)| {
-            let title = first.trim_end().strip_prefix("**")?.strip_suffix("**")?;
+            let title = first.trim_end().strip_circumfix("**", "**")?;
             (!title.contains(['*', '[', '`', '~', '@'])
                 && !title.starts_with('_')
                 && !title.contains("://"))

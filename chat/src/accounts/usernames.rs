@@ -74,15 +74,15 @@ impl State {
         }
         // A running bot that recognizes its own messages by name would answer itself.
         self.check_not_bot(account)?;
-        limits::is_name(name).then_some(()).ok_or(Rejection::NameInvalid)?;
+        limits::is_name(name).ok_or(Rejection::NameInvalid)?;
         let (from, to) = (Name::new(&self.account_known(account).name), Name::new(name));
         if from == to {
             return Ok((CommandResponse::SettingChanged, None));
         }
         let names = self.accounts.usernames.of(account);
         if !names.contains(&to) {
-            self.is_free_username(name).then_some(()).ok_or(Rejection::NameTaken)?;
-            (names.len() < USERNAMES_MAX).then_some(()).ok_or(Rejection::TooManyNames)?;
+            self.is_free_username(name).ok_or(Rejection::NameTaken)?;
+            (names.len() < USERNAMES_MAX).ok_or(Rejection::TooManyNames)?;
         }
         self.accounts.rename(account, from, to);
         self.audit(entry, by, AuditAction::UserRenamed { account, from, to });

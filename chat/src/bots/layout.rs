@@ -119,7 +119,7 @@ impl State {
         blocks: Option<&Blocks>,
         text: &str,
     ) -> Result<(), Rejection> {
-        self.is_bot(author).then_some(()).ok_or(Rejection::NotAllowed)?;
+        self.is_bot(author).ok_or(Rejection::NotAllowed)?;
         blocks.map_or_else(|| layout.check(text), |blocks| blocks.check(layout, text))
     }
 }

@@ -1,7 +1,6 @@
 //! Encodes the parts of a checkpoint, and passes the bytes to a sink in buffers of about 256 KiB.
 
 use alloc::vec::Vec;
-use core::mem;
 
 use serde::Serialize;
 
@@ -23,10 +22,7 @@ impl<'a> Output<'a> {
     }
 
     pub(super) fn put(&mut self, part: &impl Serialize) -> WriteResult {
-        self.bytes = match postcard::to_extend(part, mem::take(&mut self.bytes)) {
-            Ok(bytes) => bytes,
-            Err(error) => unreachable!("every part of a state encodes: {error}"),
-        };
+        postcard::to_extend(part, &mut self.bytes).expect("every part of a state encodes");
         self.flush(FLUSH_BYTES)
     }
 

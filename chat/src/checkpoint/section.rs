@@ -115,7 +115,7 @@ pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Optio
 
 /// The items of a section, encoded one at a time.
 pub(crate) fn all<'a>(items: impl Iterator<Item = impl Serialize> + 'a) -> Items<'a> {
-    Box::new(items.map(|item| match postcard::to_extend(&item, Vec::new()) {
+    Box::new(items.map(|item| match postcard::to_vec(&item) {
         Ok(bytes) => bytes,
         Err(error) => unreachable!("an item of a section encodes: {error}"),
     }))

@@ -22,7 +22,7 @@ pub struct AlertTime {
 
 impl State {
     pub(crate) fn set_alert_time(&mut self, time: AlertTime) -> Result<(), Rejection> {
-        (self.email.alerted_us == time.from_us).then_some(()).ok_or(Rejection::TimeInvalid)?;
+        (self.email.alerted_us == time.from_us).ok_or(Rejection::TimeInvalid)?;
         self.email.alerted_us = time.to_us;
         Ok(())
     }

@@ -41,7 +41,7 @@ impl State {
         key: MailKey,
         reason: Option<&str>,
     ) -> Result<(), Rejection> {
-        self.has_mail(key).then_some(()).ok_or(Rejection::EmailLinkUnknown)?;
+        self.has_mail(key).ok_or(Rejection::EmailLinkUnknown)?;
         if let Some(reason) = reason {
             limits::line(reason, REASON_BYTES_MAX).or(Err(Rejection::Malformed))?;
             self.email.failures.insert(key, String::from(reason));

@@ -159,7 +159,7 @@ impl State {
         to: &Address,
         purpose: Purpose,
     ) -> Result<(), Rejection> {
-        to.is_valid().then_some(()).ok_or(Rejection::Malformed)?;
+        to.is_valid().ok_or(Rejection::Malformed)?;
         self.check_mail_limits(entry.time_us, to, purpose)
     }
 

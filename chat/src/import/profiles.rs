@@ -26,11 +26,7 @@ pub fn check_profiles(profiles: &[(AccountId, SetAbout)]) -> Result<(), Rejectio
     if profiles.len() > IMPORTED_PROFILES_MAX {
         return Err(Rejection::Malformed);
     }
-    profiles
-        .iter()
-        .all(|(_, about)| about.is_valid())
-        .then_some(())
-        .ok_or(Rejection::ProfileInvalid)
+    profiles.iter().all(|(_, about)| about.is_valid()).ok_or(Rejection::ProfileInvalid)
 }
 
 impl State {

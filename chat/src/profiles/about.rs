@@ -65,7 +65,7 @@ fn is_time_zone(text: &str) -> bool {
 impl State {
     pub(crate) fn check_about(&self, change: &SetAbout) -> Result<(), Rejection> {
         let is_valid = change.is_valid() && change.level() <= self.level.max(LEVEL_16);
-        is_valid.then_some(()).ok_or(Rejection::ProfileInvalid)
+        is_valid.ok_or(Rejection::ProfileInvalid)
     }
 
     pub(crate) fn set_about(

@@ -18,7 +18,7 @@ impl State {
     }
 
     pub(crate) fn hold_overdue(&mut self, entry: Entry) -> Result<(), Rejection> {
-        self.scheduled.is_restored.then_some(()).ok_or(Rejection::NoSuchScheduled)?;
+        self.scheduled.is_restored.ok_or(Rejection::NoSuchScheduled)?;
         self.hold(self.overdue(entry.clock_us).collect());
         self.scheduled.is_restored = false;
         Ok(())

@@ -112,7 +112,7 @@ impl State {
     }
 
     pub(crate) fn bind_old_tokens(&mut self, issuer: TokenHash) -> Result<(), Rejection> {
-        self.has_unbound_tokens().then_some(()).ok_or(Rejection::NoSuchIdentity)?;
+        self.has_unbound_tokens().ok_or(Rejection::NoSuchIdentity)?;
         self.identities.old_tokens_issuer = Some(issuer);
         Ok(())
     }
@@ -157,7 +157,7 @@ impl State {
         let token = self.identities.refresh_token(account).filter(|it| it.nonce == result.redeemed);
         token.ok_or(Rejection::NoSuchIdentity)?;
         if let Some(successor) = &result.successor {
-            is_token(successor).then_some(()).ok_or(Rejection::Malformed)?;
+            is_token(successor).ok_or(Rejection::Malformed)?;
             self.identities.grants.insert(account, Grant::Token(successor.clone()));
             return Ok((CommandResponse::SettingChanged, None));
         }

@@ -1,6 +1,6 @@
 //! Reactions, mentions, threads, pins, saved messages and marking unread.
 
-use std::{format, string::String, vec, vec::Vec};
+use std::{assert_matches, format, string::String, vec, vec::Vec};
 
 use crate::{
     AccountId, Action, CommandResponse, Details, Event, MessageAction, MessageId, Posting,
@@ -55,7 +55,7 @@ fn reactions_can_be_added_and_removed() {
     let (mut world, message) = channel_with(&["alice", "bob", "carol"]);
     for (actor, emoji) in [("bob", THUMB), ("carol", HEART), ("carol", THUMB)] {
         let applied = world.act(actor, react(message, emoji, true));
-        assert!(matches!(applied.event, Some(Event::Reaction { seq: 1, .. })), "{applied:?}");
+        assert_matches!(applied.event, Some(Event::Reaction { seq: 1, .. }), "{applied:?}");
     }
     assert_eq!(world.act("bob", react(message, THUMB, true)).event, None, "once each");
     let shown = |emoji: &str, names: &str| (String::from(emoji), String::from(names));
@@ -337,7 +337,7 @@ fn marking_unread_restores_the_counts() {
     assert_eq!(counts(&world, "bob"), (0, 0));
     let back = |message| Action::Message(MessageAction::Unread { message });
     let applied = world.act("bob", back(second));
-    assert!(matches!(applied.event, Some(Event::Read { upto: 1, .. })), "{applied:?}");
+    assert_matches!(applied.event, Some(Event::Read { upto: 1, .. }), "{applied:?}");
     assert_eq!(counts(&world, "bob"), (2, 2), "own ones never count");
     assert_eq!(world.act("bob", back(last)).event, None, "it is unread already");
     assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
@@ -352,7 +352,7 @@ fn pins_per_conversation_are_limited() {
     let (mut world, first) = channel_with(&["alice", "bob"]);
     let pin = |message, pinned| Action::Message(MessageAction::Pin { message, pinned });
     let applied = world.act("bob", pin(first, true));
-    assert!(matches!(applied.event, Some(Event::Pins { .. })), "{applied:?}");
+    assert_matches!(applied.event, Some(Event::Pins { .. }), "{applied:?}");
     assert_eq!(world.act("alice", pin(first, true)).event, None, "it is pinned");
     assert!(details(&world, "alice", first).pinned);
     for _ in 1..PINS_MAX {

@@ -1,6 +1,6 @@
 //! Channel deletion and tombstones.
 
-use std::{format, string::String, vec::Vec};
+use std::{assert_matches, format, string::String, vec::Vec};
 
 use crate::{
     AccountId, Action, Event, FileAction, MessageAction, MessageFilter, Posting, Rejection,
@@ -78,7 +78,7 @@ fn assert_gone(world: &mut World) {
 }
 
 fn audience(world: &World, event: Option<Event>) -> Vec<&str> {
-    assert!(matches!(event, Some(Event::ChannelDeleted { .. })), "{event:?}");
+    assert_matches!(event, Some(Event::ChannelDeleted { .. }));
     let sees = |name: &&str| world.state.sees(world.id(name), &event.unwrap());
     world.people.keys().map(String::as_str).filter(sees).collect()
 }

@@ -1,6 +1,6 @@
 //! Checkpoints: frozen formats, canonical encoding, and all-or-nothing loading.
 
-use std::{boxed::Box, format, string::String, vec::Vec};
+use std::{assert_matches, boxed::Box, format, string::String, vec::Vec};
 
 use proptest::prelude::*;
 
@@ -199,7 +199,7 @@ fn new_sections_follow_v1_and_require_an_upgrade() {
         (b"\xf3\x02\x03dev", "a missing item"),
     ] {
         let read = read_later(&[&[1], &old[1..], sections].concat());
-        assert!(matches!(read, Err(CheckpointError::Malformed { .. })), "{what}: {read:?}");
+        assert_matches!(read, Err(CheckpointError::Malformed { .. }), "{what}: {read:?}");
     }
 }
 
@@ -227,7 +227,7 @@ fn truncated_and_extended_checkpoints_are_rejected() {
     let bytes = written(&populated_world(12).state);
     for end in 0..bytes.len() {
         let cut = read(&bytes[..end], 700);
-        assert!(matches!(cut, Err(CheckpointError::Malformed { .. })), "{end}: {cut:?}");
+        assert_matches!(cut, Err(CheckpointError::Malformed { .. }), "{end}: {cut:?}");
     }
     let longer: Vec<_> = bytes.iter().copied().chain([0]).collect();
     let offset = u64::try_from(bytes.len()).unwrap();

@@ -28,7 +28,7 @@ fn roles_are_ordered_by_what_they_may_do() {
     assert_eq!(roles.iter().max(), Some(&Role::Owner));
     assert_eq!(roles.iter().min(), Some(&Role::Member));
     // And encoded as they were released.
-    assert_eq!(postcard::to_allocvec(&roles).unwrap(), [2, 0, 1]);
+    assert_eq!(postcard::to_vec(&roles).unwrap(), [2, 0, 1]);
 }
 
 #[test]

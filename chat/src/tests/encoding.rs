@@ -428,8 +428,8 @@ fn the_samples_reach_the_newest_level_that_added_a_command() {
 fn retention_is_encoded_as_a_time_or_none() {
     let a_time = (Setting::KeepFor { within_us: 300 }, Some(300_u64));
     for (setting, within_us) in [(Setting::KeepForever, None), a_time] {
-        let bytes = postcard::to_extend(&within_us, Vec::new());
-        assert_eq!(postcard::to_extend(&setting, Vec::new()), bytes);
+        let bytes = postcard::to_vec(&within_us);
+        assert_eq!(postcard::to_vec(&setting), bytes);
     }
 }
 

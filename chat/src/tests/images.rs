@@ -1,6 +1,6 @@
 //! Avatars and custom emoji: creation from uploads, visibility, replacement and removal.
 
-use std::{format, string::String, vec};
+use std::{assert_matches, format, string::String, vec};
 
 use crate::{
     Action, ChunkPosition, Event, FileAction, FileId, ImageAction, ImageFormat, MessageAction,
@@ -42,9 +42,7 @@ fn an_avatar_is_public_until_it_is_replaced() {
         (upload_file(&mut world, "alice", 9), upload_file(&mut world, "alice", 9));
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
     let set = world.act("alice", set_avatar(Some(first)));
-    assert!(
-        matches!(set.event, Some(Event::AccountChanged { account, .. }) if account == world.id("alice"))
-    );
+    assert_matches!(set.event, Some(Event::AccountChanged { account, .. }) if account == world.id("alice"));
     assert_eq!(avatar_of(&world, "alice"), Some(first));
     let seen = world.state.file(world.id("bob"), first).unwrap();
     assert_eq!((&*seen.view.name, &*seen.view.kind), ("alice.png", "image/png"));
@@ -139,7 +137,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     assert_eq!(world.act("max", remove_emoji("ship")).outcome, Err(Rejection::NotAllowed));
     world.act("anna", remove_emoji("ship")).outcome.unwrap();
     let noted = world.state.audit_log(world.id("anna"), None, 1).unwrap();
-    assert!(matches!(noted[0].action, crate::AuditAction::EmojiRemoved { .. }));
+    assert_matches!(noted[0].action, crate::AuditAction::EmojiRemoved { .. });
     assert_eq!(world.act("anna", remove_emoji("ship")).outcome, Err(Rejection::NoSuchEmoji));
     assert_eq!(world.state.file(world.id("max"), file).unwrap_err(), Rejection::NoSuchFile);
 }

@@ -7,7 +7,7 @@ mod messages;
 pub(super) mod profiles;
 pub(super) mod samples;
 
-use std::{format, string::String, vec, vec::Vec};
+use std::{assert_matches, format, string::String, vec, vec::Vec};
 
 use crate::{
     Accepted, AccountId, Action, Applied, AuditAction, Body, Command, CommandResponse,
@@ -257,7 +257,7 @@ fn abandoning_keeps_the_history_and_unlocks_it() {
     let message = world.import_plain(ops, "max");
     let late = world.next_step(Step::Message(world.next_message(ops, world.id("max"))));
     assert_eq!(world.act("adam", ABANDON).outcome, Err(Rejection::NotAllowed));
-    assert!(matches!(world.act("otto", ABANDON).event, Some(Event::ImportEnded { .. })));
+    assert_matches!(world.act("otto", ABANDON).event, Some(Event::ImportEnded { .. }));
     assert_eq!(world.act("otto", ABANDON).outcome, Err(Rejection::NoSuchImport));
     assert_eq!(changes(&world), [ImportChange::Begun, ImportChange::Abandoned]);
 

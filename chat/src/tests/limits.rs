@@ -282,8 +282,7 @@ fn every_rejection_has_a_code_message_and_hint() {
     // Enumerate the variants by decoding indexes until one fails.
     let mut count: u32 = 0;
     let mut codes = std::collections::BTreeSet::new();
-    while let Ok(rejection) =
-        postcard::from_bytes::<Rejection>(&postcard::to_allocvec(&count).unwrap())
+    while let Ok(rejection) = postcard::from_bytes::<Rejection>(&postcard::to_vec(&count).unwrap())
     {
         count += 1;
         let (code, message, hint) = (rejection.code(), rejection.message(), rejection.hint());

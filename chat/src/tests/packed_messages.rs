@@ -138,7 +138,7 @@ proptest! {
     fn packed_messages_are_read_as_they_were(numbers in prop::collection::vec(number(), 5..50)) {
         let (mut bytes, mut posts) = (vec![], vec![]);
         let mut before = (0_u64, 0_u64);
-        for numbers in numbers.chunks_exact(5) {
+        for numbers in numbers.as_chunks::<5>().0 {
             let seq = u64::try_from(posts.len()).unwrap() + 1;
             let index = before.0.saturating_add(numbers[0].max(1));
             let time_us = before.1.saturating_add(numbers[1].max(1));

@@ -1,6 +1,6 @@
 //! Team administration: permissions, invites and channel moderation.
 
-use std::{format, string::String, vec, vec::Vec};
+use std::{assert_matches, format, string::String, vec, vec::Vec};
 
 use crate::{
     Accepted, AccountId, Action, Body, CommandResponse, FileAction, InviteId, MessageId, Outcome,
@@ -385,7 +385,7 @@ fn a_reset_link_works_once_and_ends_all_sessions() {
     world.act("adam", open_reset("mia", [1; 32])).outcome.unwrap();
     let request = world.request();
     let opened = world.apply(request, reset(mia, 1, 7)).outcome.unwrap();
-    assert!(matches!(opened.response, CommandResponse::LoggedIn { account, .. } if account == mia));
+    assert_matches!(opened.response, CommandResponse::LoggedIn { account, .. } if account == mia);
     assert_eq!(world.send("mia", "@max", "hi"), Err(Rejection::SessionEnded));
     assert_eq!(world.state.sessions(mia, 0).len(), 1);
     assert_eq!(world.state.password_hash("mia").unwrap().generation, 1);
@@ -573,8 +573,9 @@ fn version_2_is_frozen() {
     ] {
         world.clock_us += 1_000_000;
         let outcome = world.act(actor, action.clone()).outcome;
-        assert!(
-            matches!(outcome, Ok(Accepted { repeated: false, .. })),
+        assert_matches!(
+            outcome,
+            Ok(Accepted { repeated: false, .. }),
             "{actor} {action:?}: {outcome:?}"
         );
     }

@@ -1,6 +1,6 @@
 //! Changing a username: every name keeps meaning its account.
 
-use std::{format, string::String, vec::Vec};
+use std::{assert_matches, format, string::String, vec::Vec};
 
 use crate::{
     AccountAction, Action, Event, Rejection, Role, TeamAction,
@@ -129,5 +129,5 @@ fn a_batch_announces_its_rename_or_changes_nothing() {
     };
     assert_eq!(world.act("olga", batch("max")).outcome, Err(Rejection::NameTaken));
     assert_eq!(world.state.account_named("mia").unwrap().role, Role::Member);
-    assert!(matches!(world.act("olga", batch("maria")).event, Some(Event::AccountRenamed { .. })));
+    assert_matches!(world.act("olga", batch("maria")).event, Some(Event::AccountRenamed { .. }));
 }

@@ -61,7 +61,7 @@ impl StateMachine for Store {
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_allocvec(self).map_err(Sink::error)?)
+        out.write(&postcard::to_vec(self).map_err(Sink::error)?)
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {

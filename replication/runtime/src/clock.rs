@@ -145,7 +145,8 @@ impl Clock {
 
     /// Returns the time up to which a leader's work is due, or `None` after an unconfirmed jump.
     pub fn due_us(&self) -> Option<u64> {
-        Some(self.aging_us()).filter(|_| !self.inner().gap.is_open())
+        let aging_us = self.aging_us();
+        (!self.inner().gap.is_open()).then_some(aging_us)
     }
 
     /// Returns the cluster's time for a leader's work. It is never ahead of the timestamps, or new entries would seem

@@ -85,7 +85,7 @@ pub fn remove_file(path: &Path) -> Result<(), FileError> {
 
 fn sync_parent(path: &Path) -> Result<(), FileError> {
     let parent = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        Some(parent) if !parent.is_empty() => parent,
         Some(_) | None => Path::new("."),
     };
     File::open(parent).and_then(|parent| parent.sync_all()).map_err(FileError::io("fsync", parent))

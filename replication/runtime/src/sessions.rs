@@ -163,7 +163,7 @@ mod tests {
         let id = sessions.open(10);
         sessions.apply(id, 3, 20, || 4_u8).unwrap();
         assert_eq!(
-            postcard::to_allocvec(&sessions).unwrap(),
+            postcard::to_vec(&sessions).unwrap(),
             [100, 2, 20, 1, 10, 20, 1, 3, 4, 1, 20, 10]
         );
     }

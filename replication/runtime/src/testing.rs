@@ -193,7 +193,7 @@ where
                 step.flush(state)?;
                 is_same &= crc32fast::hash(&encode(state)?) == expected.checksum;
             }
-            is_same.then_some(()).ok_or_else(|| {
+            is_same.ok_or_else(|| {
                 "the result differs if the commands share one `flush`: each must see the earlier ones".to_owned()
             })
         })

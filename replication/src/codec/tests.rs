@@ -5,6 +5,8 @@
     reason = "the test controls the bytes"
 )]
 
+use std::assert_matches;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use election::{
     EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term, VoterId,
@@ -349,7 +351,7 @@ fn size_limits_apply_to_encoding_and_decoding() {
 
         let TooLarge { found, max, .. } = encode(&beyond).unwrap_err();
         assert!(found > max, "{found} {max}");
-        let forged = postcard::to_allocvec(&super::v1::Packet::from(&beyond)).unwrap();
+        let forged = postcard::to_vec(&super::v1::Packet::from(&beyond)).unwrap();
         decode(frame(&forged)).unwrap_err();
     }
 }
@@ -358,7 +360,7 @@ fn size_limits_apply_to_encoding_and_decoding() {
 #[test]
 fn entry_overhead_is_an_upper_bound() {
     let largest = Entry::new(u64::MAX, u64::MAX, EntryKind::Config, Bytes::from(vec![0; 70_000]));
-    let encoded = postcard::to_allocvec(&super::v1::EntryV1::from(&largest)).unwrap();
+    let encoded = postcard::to_vec(&super::v1::EntryV1::from(&largest)).unwrap();
     assert!(encoded.len() <= 70_000 + ENTRY_OVERHEAD_BYTES, "{}", encoded.len());
     const { assert!(BODY_BYTES_MAX + ENTRY_OVERHEAD_BYTES < FRAME_BYTES_MAX) };
     const { assert!(APPEND_BYTES_MAX + 100 < FRAME_BYTES_MAX) };
@@ -409,13 +411,13 @@ fn invalid_frames_are_rejected() {
     };
     let behind = [&good[..], &[0]].concat();
     let inside = frame(&[&good[6..], &[0]].concat());
-    assert!(matches!(decode(behind.into()), Err(DecodeError::Trailing { bytes: 1, .. })));
-    assert!(matches!(decode(inside), Err(DecodeError::Trailing { bytes: 1, .. })));
-    assert!(matches!(changed(4, 0), Err(DecodeError::Invalid { .. })), "magic");
-    assert!(matches!(changed(5, 0), Err(DecodeError::Invalid { .. })), "no such format");
-    assert!(matches!(changed(5, 2), Err(DecodeError::Newer { found: 2, known: 1, .. })));
-    assert!(matches!(changed(6, 100), Err(DecodeError::Malformed { .. })), "unknown packet");
-    assert!(matches!(changed(7, 100), Err(DecodeError::Malformed { .. })), "unknown message");
+    assert_matches!(decode(behind.into()), Err(DecodeError::Trailing { bytes: 1, .. }));
+    assert_matches!(decode(inside), Err(DecodeError::Trailing { bytes: 1, .. }));
+    assert_matches!(changed(4, 0), Err(DecodeError::Invalid { .. }), "magic");
+    assert_matches!(changed(5, 0), Err(DecodeError::Invalid { .. }), "no such format");
+    assert_matches!(changed(5, 2), Err(DecodeError::Newer { found: 2, known: 1, .. }));
+    assert_matches!(changed(6, 100), Err(DecodeError::Malformed { .. }), "unknown packet");
+    assert_matches!(changed(7, 100), Err(DecodeError::Malformed { .. }), "unknown message");
     let last = good.len() - 1;
     assert_eq!(changed(last, b'!'), Err(DecodeError::Damaged { index: 129 }));
     let refused = decode(frame(&[1, 6, 1, 0, 0, 0, 1, 1, 1, 9, 0, 0, 0, 0, 0]));
@@ -425,7 +427,7 @@ fn invalid_frames_are_rejected() {
         assert_eq!(decode(encode(&append(vec![entry(index, b"")])).unwrap()), refused);
     }
     let padded = decode(frame(&[1, 11, 0x81, 0]));
-    assert!(matches!(padded, Err(DecodeError::NotCanonical { .. })), "{padded:?}");
+    assert_matches!(padded, Err(DecodeError::NotCanonical { .. }));
 }
 
 /// An append that declares 2^64 - 1 entries is rejected without allocating for them.

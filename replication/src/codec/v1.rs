@@ -7,7 +7,6 @@ mod transfer;
 
 use bytes::Bytes;
 use election::{EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term};
-use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 use wal::EntryKind;
 
@@ -36,8 +35,7 @@ pub(super) fn decode(body: &Bytes) -> Result<super::Packet, DecodeError> {
         return Err(DecodeError::Trailing { what: "packet", bytes: rest.len() });
     }
     // A value that is not canonical (a padded varint) is longer than its shortest encoding.
-    let size = postcard::serialize_with_flavor(&wire, Size::default()).map_err(malformed)?;
-    if size != body.len() {
+    if postcard::serialized_size(&wire) != Ok(body.len()) {
         return Err(DecodeError::NotCanonical { what: WHAT });
     }
     let packet = wire.decode_with(body)?;

@@ -1,5 +1,7 @@
 //! Configurations: golden bytes, limits, invalid input and changes.
 
+use std::assert_matches;
+
 use election::{Electorate, Index, NodeId, StoreId};
 use proptest::prelude::*;
 
@@ -82,7 +84,7 @@ fn the_largest_configuration_fits_and_one_more_does_not() {
     assert_eq!(ClusterConfig::decode(&super::wire::encode(&config)), Err(refused));
 
     let oversize = vec![0; CONFIG_BYTES_MAX + 1];
-    assert!(matches!(ClusterConfig::decode(&oversize), Err(DecodeError::TooLarge { .. })));
+    assert_matches!(ClusterConfig::decode(&oversize), Err(DecodeError::TooLarge { .. }));
 }
 
 #[test]
@@ -90,7 +92,7 @@ fn members_are_ascending_and_named_once() {
     let unsorted = ClusterConfig { voters: vec![member(2), member(1)], ..sample() };
     let twice = ClusterConfig { learners: vec![member(2)], ..sample() };
     let unsorted = ClusterConfig::decode(&super::wire::encode(&unsorted));
-    assert!(matches!(unsorted, Err(DecodeError::NotCanonical { .. })), "{unsorted:?}");
+    assert_matches!(unsorted, Err(DecodeError::NotCanonical { .. }));
     let twice = ClusterConfig::decode(&super::wire::encode(&twice));
     assert_eq!(twice, Err(DecodeError::Invalid { what: "a node named twice" }));
 }
@@ -102,16 +104,16 @@ fn invalid_configurations_are_rejected() {
         assert!(ClusterConfig::decode(&good[..cut]).is_err(), "truncated at {cut}");
     }
     let trailing = [good.as_slice(), &[0]].concat();
-    assert!(matches!(ClusterConfig::decode(&trailing), Err(DecodeError::Trailing { .. })));
+    assert_matches!(ClusterConfig::decode(&trailing), Err(DecodeError::Trailing { .. }));
 
     // Replace the last field by a varint that is longer than necessary.
     let mut padded = good[..good.len() - 1].to_vec();
     padded.extend_from_slice(&[0x82, 0]);
-    assert!(matches!(ClusterConfig::decode(&padded), Err(DecodeError::NotCanonical { .. })));
+    assert_matches!(ClusterConfig::decode(&padded), Err(DecodeError::NotCanonical { .. }));
 
     let mut newer = good;
     newer[0] = 1;
-    assert!(matches!(ClusterConfig::decode(&newer), Err(DecodeError::Malformed { .. })));
+    assert_matches!(ClusterConfig::decode(&newer), Err(DecodeError::Malformed { .. }));
 }
 
 proptest! {

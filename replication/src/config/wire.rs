@@ -17,8 +17,7 @@ pub(super) fn encode(config: &ClusterConfig) -> Vec<u8> {
         None if config.settings == Settings::default() && !is_fenced => Wire::V1(v2.config),
         None => Wire::V2(v2),
     };
-    postcard::to_allocvec(&wire)
-        .expect("plain structs of numbers and text always encode into memory")
+    postcard::to_vec(&wire).expect("plain structs of numbers and text always encode into memory")
 }
 
 /// Decodes without validation. The caller checks the limits and the canonical form.

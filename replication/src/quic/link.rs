@@ -4,7 +4,7 @@
 //! presence lane. The first frame on the control lane is the hello. The link comes up, and further frames are read,
 //! only after the peer's hello is validated.
 
-use core::{convert::Infallible, fmt};
+use core::fmt;
 use std::{
     sync::{Arc, OnceLock, atomic::AtomicU64},
     time::Duration,
@@ -386,7 +386,7 @@ async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<
             peer.deliver(&node, &link, event).await?;
         }
     };
-    let done: Result<Infallible, LinkError> = reading.await;
+    let done: Result<!, LinkError> = reading.await;
     let Err(error) = done;
     link.fail(&error);
 }

@@ -243,7 +243,7 @@ impl Node {
         let last = self.warned_ms.load(Ordering::Relaxed);
         let due = last == 0 || now.saturating_sub(last) >= WARNING_INTERVAL_MS;
         let swap = |_| due.then_some(now.max(1));
-        self.warned_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, swap).is_ok()
+        self.warned_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, swap).is_ok()
     }
 
     /// Reports that a peer rejected this process because another one has its identity.

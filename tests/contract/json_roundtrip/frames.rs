@@ -76,8 +76,7 @@ async fn every_frame_round_trips() {
 
     let description = cluster.http().get(format!("{}/v1/openapi.json", cluster.url(1))).send();
     let facts = api::facts(&description.await.unwrap().json().await.unwrap());
-    let name =
-        |place: &String| Some(place.strip_prefix("gives frame<")?.strip_suffix('>')?.to_owned());
+    let name = |place: &String| Some(place.strip_circumfix("gives frame<", '>')?.to_owned());
     let described: BTreeSet<String> = facts.keys().filter_map(name).collect();
     assert_eq!(subscriber.received, described);
 }

@@ -79,9 +79,7 @@ impl Host {
         }
         program("ip", "iproute2")?;
         let (code, _) = output(Command::new("unshare").args(["--net", "--mount", "true"]));
-        (code == Some(0))
-            .then_some(())
-            .ok_or_else(|| Missing::privilege("namespaces cannot be created"))
+        (code == Some(0)).ok_or_else(|| Missing::privilege("namespaces cannot be created"))
     }
 
     /// Builds the Containerfile's final stage from the test build of the programs, and unpacks it.

@@ -1,7 +1,5 @@
 //! Off-site backups in MinIO, which refuses to return an object that is corrupt on its disk. `run` starts it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-
 use std::{
     fs,
     path::{Path, PathBuf},

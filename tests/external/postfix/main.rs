@@ -1,9 +1,6 @@
 //! E-mail against Postfix: a certificate of an authority, a refused sender, an unknown recipient, a rate limit and a
 //! recipient that cannot be verified. `run` starts it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-#![expect(clippy::print_stdout, reason = "the output explains a failure")]
-
 use std::{
     env,
     fs::{self, Permissions},

@@ -191,7 +191,7 @@ impl Program {
     pub(crate) fn npm_packages(self, dir: &str) -> Self {
         require(program("node", "nodejs"));
         let modules = Path::new(DIR).join(dir).join("node_modules");
-        require(modules.is_dir().then_some(()).ok_or_else(|| Missing {
+        require(modules.is_dir().ok_or_else(|| Missing {
             why: format!("{} is missing", modules.display()),
             fix: format!("npm ci --prefix tests/external/slack/{dir}"),
         }));

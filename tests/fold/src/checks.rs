@@ -15,7 +15,7 @@ mod retries;
 mod scan;
 mod transition;
 
-use std::{collections::BTreeMap, convert::Infallible};
+use std::collections::BTreeMap;
 
 use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
@@ -76,7 +76,7 @@ pub(crate) fn at_index(state: &State, index: u64) -> State {
     let bytes = checkpoint(state);
     let ((version, _), rest) =
         postcard::take_from_bytes::<(u8, u64)>(&bytes).expect("a checkpoint has a head");
-    let head = postcard::to_extend(&(version, index), Vec::new()).expect("numbers encode");
+    let head = postcard::to_vec(&(version, index)).expect("numbers encode");
     load(&[&head, rest].concat())
 }
 
@@ -84,7 +84,7 @@ fn checkpoint(state: &State) -> Vec<u8> {
     let mut bytes = Vec::new();
     let Ok(()) = state.write_checkpoint(&mut |buffer: &[u8]| {
         bytes.extend_from_slice(buffer);
-        Ok::<_, Infallible>(())
+        Ok::<_, !>(())
     });
     bytes
 }
@@ -92,7 +92,7 @@ fn checkpoint(state: &State) -> Vec<u8> {
 /// Reads the bytes in buffers of an arbitrary size.
 fn load(bytes: &[u8]) -> State {
     let buffers = bytes.chunks(Rng::with_seed(bytes.len() as u64).usize(1..10_000));
-    State::read_checkpoint(buffers.map(Ok::<_, Infallible>)).expect("the checkpoint loads")
+    State::read_checkpoint(buffers.map(Ok::<_, !>)).expect("the checkpoint loads")
 }
 
 /// The first lines in which two states differ.

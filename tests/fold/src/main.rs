@@ -1,7 +1,5 @@
 //! `cargo fold`: runs many seeds, and prints those that fail.
 
-#![expect(clippy::print_stdout, reason = "a program's output")]
-
 use std::{
     panic::{self, AssertUnwindSafe},
     process::ExitCode,

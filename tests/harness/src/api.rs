@@ -6,7 +6,7 @@
 //! - all attempts of a write have the same idempotency key;
 //! - a 500 and a connection error are never retried.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use holdfast_client::Client;
 use jiff::Timestamp;

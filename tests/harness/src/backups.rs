@@ -1,6 +1,6 @@
 //! Takes backups, and configures and awaits scheduled ones.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{
     fs,

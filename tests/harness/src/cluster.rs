@@ -521,7 +521,6 @@ fn node_index(id: u64) -> usize {
     usize::try_from(id).expect("a small number") - 1
 }
 
-#[expect(clippy::print_stderr, reason = "a failed test prints its nodes' logs")]
 fn print_log_tail(path: &Path, id: u64) {
     const LINES: usize = 15;
     let text = fs::read_to_string(path).unwrap_or_default();

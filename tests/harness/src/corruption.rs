@@ -1,6 +1,6 @@
 //! Corrupts and inspects the log of a node.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{fs, path::Path, process::Command};
 

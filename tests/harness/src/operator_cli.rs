@@ -1,6 +1,6 @@
 //! Helpers for tests that act as an operator: a logged-in `chatctl`, and waiting for a status.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{
     path::{Path, PathBuf},

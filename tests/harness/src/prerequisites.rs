@@ -62,7 +62,7 @@ pub fn python_module(module: &str) -> Result<(), Missing> {
         .args(["-c", &format!("import {module}")])
         .output();
     let package = module.split('.').next().unwrap_or(module);
-    import.is_ok_and(|output| output.status.success()).then_some(()).ok_or_else(|| Missing {
+    import.is_ok_and(|output| output.status.success()).ok_or_else(|| Missing {
         why: format!("the Python package {package} is missing"),
         fix: format!("pip install {package}"),
     })

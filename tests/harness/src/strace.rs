@@ -40,7 +40,7 @@ pub fn prerequisites() -> Result<(), Missing> {
     let mut strace = Command::new(program("strace", "strace")?);
     strace.args(["-qq", "-e", "trace=none", "true"]).stderr(Stdio::null());
     let can_trace = strace.status().is_ok_and(|status| status.success());
-    can_trace.then_some(()).ok_or_else(|| Missing::privilege("strace may trace no process here"))
+    can_trace.ok_or_else(|| Missing::privilege("strace may trace no process here"))
 }
 
 impl Trace {

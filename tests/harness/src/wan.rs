@@ -1,6 +1,6 @@
 //! Scenarios on a slow network. Tests check their counts, and `cargo bench-cluster wan` reports their times.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::{
     fs,

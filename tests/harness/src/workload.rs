@@ -1,6 +1,6 @@
 //! The usual workload of a fault test: an owner, one channel, and writers whose messages are checked afterwards.
 
-#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+#![expect(clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
 use std::fmt::Debug;
 

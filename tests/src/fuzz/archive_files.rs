@@ -121,8 +121,7 @@ fn compact(archive: &Archive, log: &Log, upto: u64, has_marks: bool) -> Result<(
 
 /// Recomputes every checksum of a history file, at the offsets that the archive records.
 fn rewrite_checksums(disk: &SimDisk, name: &str) -> io::Result<()> {
-    let Some(number) = name.strip_prefix("history-").and_then(|name| name.strip_suffix(".wal"))
-    else {
+    let Some(number) = name.strip_circumfix("history-", ".wal") else {
         return Ok(());
     };
     let number: u64 = number.parse().unwrap_or(0);

@@ -1,7 +1,5 @@
 //! Fuzzes chat checkpoints. Any accepted state must support all queries and further commands.
 
-use std::convert::Infallible;
-
 use chat::{
     AccountId, Action, Body, Command, Genesis, MessageId, Register, RequestId, SessionId, State,
     Target as To, Window,
@@ -16,7 +14,7 @@ const CHUNK_BYTES: usize = 100;
 pub(super) const TARGET: Target = Target {
     name: "chat_checkpoint",
     run: |bytes| {
-        let chunks = bytes.chunks(CHUNK_BYTES).map(Ok::<_, Infallible>);
+        let chunks = bytes.chunks(CHUNK_BYTES).map(Ok::<_, !>);
         let Ok(state) = State::read_checkpoint(chunks) else { return false };
         assert_eq!(encode(&state), bytes, "{state:?}");
         exercise(state);
@@ -32,7 +30,7 @@ fn encode(state: &State) -> Vec<u8> {
     let mut bytes = Vec::new();
     let wrote = state.write_checkpoint(&mut |chunk: &[u8]| {
         bytes.extend_from_slice(chunk);
-        Ok::<_, Infallible>(())
+        Ok::<_, !>(())
     });
     wrote.expect("writing to a vector cannot fail");
     bytes

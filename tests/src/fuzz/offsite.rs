@@ -1,6 +1,6 @@
 //! Fuzz targets for the index of an off-site backup, and for the files with its secrets.
 
-use std::sync::LazyLock;
+use std::{assert_matches, sync::LazyLock};
 
 use offsite::{
     Credentials, Id, Index, IndexName, Kind, Location, Object, RecoveryKey, Retained, SeriesKey,
@@ -64,13 +64,13 @@ pub(super) const SECRETS: Target = Target {
 
 /// The input is tried as a file from the provider, and as the text that a compromised node has signed.
 fn index(bytes: &[u8]) -> bool {
-    assert!(matches!(Index::decode(bytes, NAME, &SERIES), Ok(None)), "nobody guesses an HMAC");
+    assert_matches!(Index::decode(bytes, NAME, &SERIES), Ok(None), "nobody guesses an HMAC");
     let Ok(Some(index)) = Index::decode(&Index::sign(bytes, &SERIES), NAME, &SERIES) else {
         return false;
     };
     assert!(index.objects().all(|it| it.bytes <= index.bytes()));
     let again = Index::sign(&serde_json::to_vec(&index).expect("JSON"), &SERIES);
-    assert!(matches!(Index::decode(&again, NAME, &SERIES), Ok(Some(it)) if it == index));
+    assert_matches!(Index::decode(&again, NAME, &SERIES), Ok(Some(it)) if it == index);
     true
 }
 

@@ -1,5 +1,7 @@
 //! Fuzz target for the input of Slack's API: arguments, tokens, times, messages with buttons, and a socket's frames.
 
+use std::assert_matches;
+
 use slack_api::{Acknowledgement, Arguments, api_token};
 use slack_format::id::{parse_ts, ts};
 
@@ -37,7 +39,7 @@ fn run(bytes: &[u8]) -> bool {
             slack_format::api::message(payload.into(), &())
     {
         assert_eq!(chat::limits::text(&text), Ok(()));
-        assert!(matches!(blocks.check(&layout, &text), Ok(()) | Err(chat::Rejection::TextTooLong)));
+        assert_matches!(blocks.check(&layout, &text), Ok(()) | Err(chat::Rejection::TextTooLong));
     }
     Arguments::parse(&text, bytes).is_ok()
 }

@@ -162,7 +162,7 @@ pub(super) const TICKET: Target = Target {
             assert!(!is_ticket(forged, &KEY));
         }
         let Ok(sealed) = KEY.seal(Purpose::SsoTicket, bytes) else { return false };
-        let sealed = postcard::to_allocvec(&sealed).expect("a sealed value can be encoded");
+        let sealed = postcard::to_vec(&sealed).expect("a sealed value can be encoded");
         is_ticket(&URL_SAFE_NO_PAD.encode(sealed), &KEY)
     },
     seeds: || {

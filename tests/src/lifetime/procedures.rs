@@ -212,9 +212,7 @@ impl Site {
         self.settle().await;
         patiently(async || {
             let new = self.seal_keys().await;
-            (new.len() == 1 && new != old)
-                .then_some(())
-                .ok_or_else(|| format!("the seal keys are {new:?}"))
+            (new.len() == 1 && new != old).ok_or_else(|| format!("the seal keys are {new:?}"))
         })
         .await;
         self.chatctl(&["cluster", "drop-secrets", "--yes"]).await;

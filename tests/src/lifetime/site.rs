@@ -198,7 +198,7 @@ impl Site {
                     client.cluster().await.map_err(|error| format!("node {id}: {error}"))?;
                 let voting = nodes.iter().filter(|it| it.reachable && it.more["part"] == "voter");
                 let is_whole = nodes.len() == self.members.len() && voting.count() == nodes.len();
-                is_whole.then_some(()).ok_or_else(|| format!("node {id} reports {nodes:?}"))
+                is_whole.ok_or_else(|| format!("node {id} reports {nodes:?}"))
             })
             .await;
             self.cluster.ready(*id).await;
@@ -223,7 +223,7 @@ impl Site {
                 let time: jiff::Timestamp =
                     response.headers()["holdfast-time"].to_str().unwrap().parse().unwrap();
                 let is_right = time.as_second().abs_diff(jiff::Timestamp::now().as_second()) < 10;
-                is_right.then_some(()).ok_or_else(|| format!("the time of node {id} is {time}"))
+                is_right.ok_or_else(|| format!("the time of node {id} is {time}"))
             })
             .await;
         }

@@ -73,7 +73,7 @@ fn step(sentence: &str) -> Option<Step> {
 }
 
 fn when(text: &str) -> Option<When> {
-    let between = |before, after| text.strip_prefix(before)?.strip_suffix(after);
+    let between = |before, after| text.strip_circumfix(before, after);
     let id = |before, after| between(before, after)?.parse().ok();
     let fixed = match text {
         "chat stays down because a host or a disk is lost" => Some(When::QuorumLost),

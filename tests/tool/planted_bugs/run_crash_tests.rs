@@ -61,8 +61,7 @@ fn first_failure(tests: &mut Child) -> Verdict {
     loop {
         match lines.recv_timeout(OUTPUT_TIMEOUT) {
             Ok(line) => {
-                let name =
-                    line.strip_prefix("test ").and_then(|line| line.strip_suffix(" ... FAILED"));
+                let name = line.strip_circumfix("test ", " ... FAILED");
                 if let Some(name) = name {
                     return Verdict::Caught(name.to_owned());
                 }

@@ -61,6 +61,8 @@ fn decode(page: &[u8], magic: [u8; 8]) -> Option<u16> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -74,6 +76,6 @@ mod tests {
         put(&mut page, 60, &crc.to_le_bytes());
         check(&page, CHECKPOINT, path).unwrap();
         let refused = check(&page, HISTORY, path);
-        assert!(matches!(refused, Err(Error::Version { found: 2, supported: 1, .. })));
+        assert_matches!(refused, Err(Error::Version { found: 2, supported: 1, .. }));
     }
 }

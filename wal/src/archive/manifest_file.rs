@@ -157,6 +157,8 @@ pub(super) fn between<T>(items: &[T], front: usize, back: usize) -> &[T] {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::{
         archive::manifest::FILES_MAX,
@@ -191,6 +193,6 @@ mod tests {
 
         listing.history.bulk.push(file(900_001));
         let refused = manifest.store(&io, listing, &mut [], &next_number);
-        assert!(matches!(refused, Err(Error::TooManySegments { limit: FILES_MAX, .. })));
+        assert_matches!(refused, Err(Error::TooManySegments { limit: FILES_MAX, .. }));
     }
 }

@@ -111,7 +111,7 @@ pub(crate) fn name_of(id: u64) -> String {
 
 /// The number in a segment's file name.
 pub(crate) fn id_of(name: &str) -> Option<u64> {
-    let digits = name.strip_prefix("seg-")?.strip_suffix(".wal")?;
+    let digits = name.strip_circumfix("seg-", ".wal")?;
     (digits.len() == 20).then(|| digits.parse().ok())?
 }
 

@@ -1,6 +1,6 @@
 //! Archive tests on a real directory: round trips and containment of corruption.
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use super::{IDENTITY, io, small};
 use crate::{Archive, CHUNK_BYTES, CheckpointId, Damage, Error};
@@ -90,10 +90,8 @@ fn corrupt_chunk_is_reported_and_repairable() {
         bytes[CHUNK_BYTES - 1..CHUNK_BYTES]
     );
     let error = archive.read_checkpoint(&id, chunk + 5, 9).unwrap_err();
-    assert!(
-        matches!(&error, Error::Rotten { path: named, offset: 266_240, damage: Damage::Chunk } if *named == path),
-        "{error}"
-    );
+    assert_matches!(&error, Error::Rotten { path: named, offset: 266_240, damage: Damage::Chunk } if *named == path,
+        "{error}");
     let good = &bytes[CHUNK_BYTES..2 * CHUNK_BYTES];
     assert!(!archive.put_back_chunk(&id, chunk, &good[1..]).unwrap());
     assert!(!archive.put_back_chunk(&id, chunk + 1, good).unwrap());
@@ -103,10 +101,10 @@ fn corrupt_chunk_is_reported_and_repairable() {
     drop(archive);
     fs::remove_file(&path).unwrap();
     let archive = open(dir.path());
-    assert!(matches!(
+    assert_matches!(
         archive.read_checkpoint(&id, 0, 9),
         Err(Error::Rotten { damage: Damage::FileMissing, .. })
-    ));
+    );
     for (number, good) in bytes.chunks(CHUNK_BYTES).enumerate().rev() {
         assert!(archive.put_back_chunk(&id, number as u64 * chunk, good).unwrap());
     }
@@ -120,10 +118,10 @@ fn foreign_or_invalid_archive_is_rejected() {
     checkpoint(&open(dir.path()), 10, &state(100, 1));
     let other = crate::Identity { node: 9, ..IDENTITY };
     let refused = Archive::open(io(dir.path()), other, &small());
-    assert!(matches!(refused, Err(Error::Damaged { damage: Damage::Misplaced, .. })));
+    assert_matches!(refused, Err(Error::Damaged { damage: Damage::Misplaced, .. }));
     fs::remove_file(dir.path().join("ARCHIVE")).unwrap();
     let refused = Archive::open(io(dir.path()), IDENTITY, &small());
-    assert!(matches!(refused, Err(Error::Damaged { damage: Damage::FileMissing, .. })));
+    assert_matches!(refused, Err(Error::Damaged { damage: Damage::FileMissing, .. }));
     Archive::remove(&*io(dir.path())).unwrap();
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     assert_eq!(open(dir.path()).checkpoints(), []);

@@ -1,7 +1,7 @@
 //! Blocking appends from many threads.
 
 use std::{
-    io,
+    assert_matches, io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -152,9 +152,9 @@ fn failed_flush_is_reported_to_every_waiter() {
         assert!(is_match, "{error}");
     }
     let after = writer.append(1, EntryKind::Command, &[payload(9, 0)]);
-    assert!(matches!(after, Err(NotAppended::Failed(Error::Io { .. }))), "{after:?}");
+    assert_matches!(after, Err(NotAppended::Failed(Error::Io { .. })));
     assert_eq!(writer.submit(99, append(99..=99, 1, 1)), Err(Busy(append(99..=99, 1, 1))));
-    assert!(matches!(Arc::into_inner(writer).unwrap().stop(), Err(Error::Io { .. })));
+    assert_matches!(Arc::into_inner(writer).unwrap().stop(), Err(Error::Io { .. }));
     assert_eq!(reported.iter().count(), 1, "the owner is notified once");
     assert_eq!(io.syncs(), GOOD_SYNCS + 1, "nothing is tried again (F1)");
 }
@@ -196,7 +196,7 @@ fn append_to_full_queue_is_rejected() {
         thread::yield_now();
     }
     let refused = writer.append(1, EntryKind::Command, &[Bytes::new()]);
-    assert!(matches!(refused, Err(NotAppended::Busy)), "{refused:?}");
+    assert_matches!(refused, Err(NotAppended::Busy));
     is_holding.store(0, Ordering::Relaxed);
     drop(go);
     let mut indexes: Vec<u64> =

@@ -1,5 +1,7 @@
 //! Open, write, read, close.
 
+use std::assert_matches;
+
 use tempfile::tempdir;
 
 use super::{IDENTITY, append, entries, entry, fresh, io, reopen, small};
@@ -139,7 +141,7 @@ fn the_largest_entry_fits_a_small_segment() {
     assert_eq!(log.sync().unwrap(), 4);
     let larger = Options { entry_bytes_max: options.entry_bytes_max + 1, ..options };
     let error = Log::open(io(dir.path()), larger).unwrap_err();
-    assert!(matches!(error, Error::Options { name: "entry_bytes_max", .. }), "{error}");
+    assert_matches!(error, Error::Options { name: "entry_bytes_max", .. });
     let expected = entries(1..=4, 1, options.entry_bytes_max);
     assert_eq!(log.reader().read(1, 4, usize::MAX).unwrap(), expected);
 }
@@ -149,7 +151,7 @@ fn one_process_at_a_time() {
     let dir = tempdir().unwrap();
     let (log, _) = fresh(dir.path(), &small());
     let error = Log::open(io(dir.path()), small()).unwrap_err();
-    assert!(matches!(&error, Error::Locked { path } if path.ends_with("LOCK")), "{error}");
+    assert_matches!(&error, Error::Locked { path } if path.ends_with("LOCK"));
     drop(log);
     reopen(dir.path(), &small());
 }
@@ -158,10 +160,10 @@ fn one_process_at_a_time() {
 fn create_rejects_existing_log_and_open_rejects_missing_one() {
     let dir = tempdir().unwrap();
     let error = Log::open(io(dir.path()), small()).unwrap_err();
-    assert!(matches!(error, Error::Missing { .. }), "{error}");
+    assert_matches!(error, Error::Missing { .. });
     drop(fresh(dir.path(), &small()));
     let error = Log::create(&io(dir.path()), IDENTITY, &small()).unwrap_err();
-    assert!(matches!(error, Error::Exists { .. }), "{error}");
+    assert_matches!(error, Error::Exists { .. });
 }
 
 #[test]
@@ -192,7 +194,7 @@ fn a_log_is_locked_until_its_last_spare_is_made() {
     let job = log.next_job().unwrap();
     drop(log);
     let refused = Log::open(io(dir.path()), options.clone());
-    assert!(matches!(refused, Err(Error::Locked { .. })), "{refused:?}");
+    assert_matches!(refused, Err(Error::Locked { .. }));
     drop(job.run());
     reopen(dir.path(), &options);
 }

@@ -1,6 +1,6 @@
 //! Tests of read-only inspection and the overlay.
 
-use std::{collections::BTreeMap, fs, io::ErrorKind, path::Path, sync::Arc};
+use std::{assert_matches, collections::BTreeMap, fs, io::ErrorKind, path::Path, sync::Arc};
 
 use tempfile::{TempDir, tempdir};
 
@@ -87,7 +87,7 @@ fn inspection_reports_everything_and_changes_nothing() {
 fn log_in_use_cannot_be_inspected() {
     let dir = used(true);
     let (log, _) = Log::open(io(dir.path()), small()).unwrap();
-    assert!(matches!(inspect_dir(dir.path()), Err(Error::Locked { .. })));
+    assert_matches!(inspect_dir(dir.path()), Err(Error::Locked { .. }));
     drop(log);
     inspect_dir(dir.path()).unwrap();
 }
@@ -128,7 +128,7 @@ fn footer_state_is_reported_and_verified_against_batches() {
 fn missing_log_is_reported_and_directory_is_unchanged() {
     let dir = tempdir().unwrap();
     fs::write(dir.path().join("genesis.toml"), "mine").unwrap();
-    assert!(matches!(inspect_dir(dir.path()), Err(Error::Missing { .. })));
+    assert_matches!(inspect_dir(dir.path()), Err(Error::Missing { .. }));
     assert_eq!(bytes_of(dir.path()).len(), 1);
     let nowhere = RealIo::read_only(dir.path().join("nowhere"));
     assert_eq!(nowhere.unwrap_err().kind(), ErrorKind::NotFound);

@@ -1,6 +1,7 @@
 //! Version 2 of the archive: bulk entries have their own files, and costs follow what changed.
 
 use std::{
+    assert_matches,
     collections::{BTreeMap, BTreeSet},
     fs, io,
     path::Path,
@@ -276,7 +277,7 @@ fn a_damaged_list_file_is_replaced_and_a_lost_one_is_reported() {
     let path = dir.path().join(list().unwrap());
     fs::remove_file(&path).unwrap();
     let refused = Archive::open(io(dir.path()), IDENTITY, &small());
-    assert!(matches!(refused, Err(Error::Damaged { path: named, .. }) if named == path));
+    assert_matches!(refused, Err(Error::Damaged { path: named, .. }) if named == path);
 
     // The running archive still knows its files.
     let mut scrub = archive.scrub();

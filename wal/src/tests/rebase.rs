@@ -1,6 +1,6 @@
 //! Tests of rebasing a log onto an entry that it never held.
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use tempfile::tempdir;
 
@@ -31,7 +31,7 @@ fn check(log: &Log, recovery: &Recovery, base: (u64, u64), last: (u64, u64)) {
     assert_eq!((recovery.hard_state, recovery.bindings.get(&1)), (VOTE, Some(&11)));
     assert_eq!(log.reader().bounds(), (base.0 + 1, last.0));
     assert_eq!(log.reader().term_of(base.0), Some(base.1));
-    assert!(matches!(log.reader().entry(base.0), Err(Error::Purged { .. })));
+    assert_matches!(log.reader().entry(base.0), Err(Error::Purged { .. }));
 }
 
 #[test]

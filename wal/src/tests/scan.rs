@@ -1,6 +1,6 @@
 //! Long sequential reads return what reading entry by entry returns.
 
-use std::{fs, ops::ControlFlow, os::unix::fs::FileExt as _};
+use std::{assert_matches, fs, ops::ControlFlow, os::unix::fs::FileExt as _};
 
 use proptest::prelude::*;
 use tempfile::tempdir;
@@ -109,10 +109,8 @@ fn a_corrupt_entry_ends_the_scan_and_loses_no_other() {
         let (before, after) = model.split_at(usize::try_from(index).unwrap() - 1);
         let first = is_scan_first.then(|| scan(&log.reader(), 1, 1_000, before));
         for error in first.into_iter().chain(check(&log.reader(), 1, 1_000, before)) {
-            assert!(
-                matches!(error, Some(Error::Faulty { index: at, .. }) if at == index),
-                "{error:?}"
-            );
+            assert_matches!(error, Some(Error::Faulty { index: at, .. }) if at == index,
+                "{error:?}");
         }
         assert!(check(&log.reader(), index + 1, 1_000, &after[1..]).iter().all(Option::is_none));
     }

@@ -1,7 +1,7 @@
 //! Pushed entries, which threads and tasks wait for later, or never.
 
 use std::{
-    io,
+    assert_matches, io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -92,7 +92,7 @@ fn every_thread_and_task_is_woken_by_its_sync_or_by_a_failure() {
     let work = move |number| loop {
         let (index, pushed) = match writer.push(1, b"record") {
             Ok(pushed) => pushed,
-            Err(error) => return assert!(matches!(error, NotAppended::Failed(_))),
+            Err(error) => return assert_matches!(error, NotAppended::Failed(_)),
         };
         thread::yield_now();
         let outcome = wait(&writer, pushed, number);

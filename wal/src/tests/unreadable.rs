@@ -1,6 +1,6 @@
 //! Unreadable sectors and truncated files lose only the data stored there.
 
-use std::{fs, io::ErrorKind, path::Path, sync::Arc};
+use std::{assert_matches, fs, io::ErrorKind, path::Path, sync::Arc};
 
 use tempfile::tempdir;
 
@@ -79,7 +79,7 @@ fn unreadable_sector_loses_only_its_entries() {
         assert!(lost.iter().all(|index| (first..=last).contains(index)));
         match before {
             Ok(before) => assert_eq!(before, entries(first..=lost[0] - 1, 1, 700)),
-            Err(error) => assert!(matches!(error, Error::Faulty { index, .. } if index == first)),
+            Err(error) => assert_matches!(error, Error::Faulty { index, .. } if index == first),
         }
         for (ticket, &index) in (1..).zip(&lost) {
             log.stage(ticket, Op::Repair(entry(index, 1, 700)));

@@ -1,6 +1,6 @@
 //! Data from a newer version is rejected with its file and version, or ignored where `FORMAT.md` allows it.
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use tempfile::{TempDir, tempdir};
 
@@ -35,11 +35,11 @@ fn reopened(dir: &Path) -> Result<Recovery, Error> {
 #[track_caller]
 fn assert_refused(dir: &Path, name: &str, what: &str) {
     let error = reopened(dir).expect_err(what);
-    assert!(matches!(error, Error::Version { found: 2, supported: 1, .. }), "{what}: {error}");
+    assert_matches!(error, Error::Version { found: 2, supported: 1, .. }, "{what}: {error}");
     let text = error.to_string();
     assert!(text.contains(name) && text.contains("use a newer version"), "{what}: {text}");
     // The log is neither reported as damaged nor changed, so a newer version can open it.
-    assert!(matches!(reopened(dir), Err(Error::Version { .. })), "{what}: twice");
+    assert_matches!(reopened(dir), Err(Error::Version { .. }), "{what}: twice");
 }
 
 fn put_crc(bytes: &mut [u8], at: usize, crc: u32) {

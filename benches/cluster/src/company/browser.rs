@@ -3,7 +3,6 @@
 
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -217,7 +216,7 @@ impl Browser {
         }
     }
 
-    async fn serve(self: &Arc<Self>, mut socket: Socket) -> Result<Infallible> {
+    async fn serve(self: &Arc<Self>, mut socket: Socket) -> Result<!> {
         loop {
             tokio::select! {
                 frame = socket.next() => {

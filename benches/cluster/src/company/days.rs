@@ -1,7 +1,7 @@
 //! The company's state after whole working days: 8 hours of its steady load, and 16 in which idle pages log nothing.
 //! The commands are folded in this process, as fast as it can.
 
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Result, ensure};
 use benches::{Threshold::AtMost, is_full_run, memory_bytes, report_target};
@@ -72,7 +72,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         let (stored, mut bytes) = (replay.stored, 0);
         replay.state.write_checkpoint(&mut |chunk: &[u8]| {
             bytes += chunk.len();
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         })?;
         let later = stored - *first_day_stored.get_or_insert(stored);
         report_target(

@@ -2,7 +2,6 @@
 //! history files shrink in proportion, and nothing is synced.
 
 use std::{
-    convert::Infallible,
     fs, io,
     sync::{
         Arc,
@@ -122,12 +121,11 @@ impl Team {
         let (written, result) = time(|| {
             self.state.write_checkpoint(&mut |chunk: &[u8]| {
                 bytes.extend_from_slice(chunk);
-                Ok::<_, Infallible>(())
+                Ok::<_, !>(())
             })
         });
         result?;
-        let (read, again) =
-            time(|| State::read_checkpoint(bytes.chunks(1 << 20).map(Ok::<_, Infallible>)));
+        let (read, again) = time(|| State::read_checkpoint(bytes.chunks(1 << 20).map(Ok::<_, !>)));
         ensure!(again?.at_level(NEWEST_LEVEL) == self.state, "the checkpoint does not round-trip");
         let (listed, _) = time(|| self.live());
         let megabytes = bytes.len() as f64 / MB;

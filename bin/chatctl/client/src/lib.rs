@@ -105,11 +105,7 @@ mod user_groups;
 mod users;
 
 // Each feature module has its methods of `Client` and its JSON types. Everything that is `pub` there is exported.
-#[expect(
-    unused_imports,
-    unreachable_pub,
-    reason = "some features have no types of their own yet"
-)]
+#[expect(unused_imports, reason = "some features have no types of their own yet")]
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,

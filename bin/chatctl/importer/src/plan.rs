@@ -441,7 +441,7 @@ impl Plan {
 fn digest(roster: &Roster, messages: &Messages, options: Options) -> io::Result<ArchiveDigest> {
     let header = (CONVERTER_VERSION, options.download_files, options.separate, roster);
     let mut hash = Sha256::new();
-    hash.update(postcard::to_allocvec(&header).map_err(io::Error::other)?);
+    hash.update(postcard::to_vec(&header).map_err(io::Error::other)?);
     let mut merge = messages.sorted.merge()?;
     while let Some((_, record)) = merge.next_record()? {
         hash.update(record);

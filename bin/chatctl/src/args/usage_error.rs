@@ -81,6 +81,8 @@ pub(super) fn with_dashed_texts(command: clap::Command) -> clap::Command {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::args::{Cli, Command, parse};
 
@@ -110,7 +112,7 @@ mod tests {
             );
         }
         let cli = parsed(&["send", "@bob", "--reply-to", "4", "- yes"]).unwrap();
-        assert!(matches!(cli.command, Command::Send(send) if send.reply_to == Some(4)));
+        assert_matches!(cli.command, Command::Send(send) if send.reply_to == Some(4));
     }
 
     #[test]

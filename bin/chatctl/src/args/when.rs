@@ -4,7 +4,7 @@ use std::{env, fs};
 
 use clap::Args;
 use jiff::{
-    Span, Timestamp, Zoned,
+    Span, Timestamp, ZonedDateTime,
     civil::{Date, DateTime, Time, Weekday, time},
     tz::{AmbiguousOffset, TimeZone},
 };
@@ -30,7 +30,7 @@ impl When {
 
     /// Moves a time on a Saturday or Sunday to the same time on Monday.
     pub(crate) fn on_a_weekday(self, zone: &TimeZone) -> Self {
-        let time = self.at.or(self.after).map(|time| time.to_zoned(zone.clone()));
+        let time = self.at.or(self.after).map(|time| time.to_zoned_datetime(zone.clone()));
         let weekend =
             time.filter(|time| matches!(time.weekday(), Weekday::Saturday | Weekday::Sunday));
         let monday = weekend.and_then(|time| time.nth_weekday(1, Weekday::Monday).ok());
@@ -47,8 +47,8 @@ pub(crate) fn zone() -> TimeZone {
     })
 }
 
-pub(crate) fn now() -> Zoned {
-    Timestamp::now().to_zoned(zone())
+pub(crate) fn now() -> ZonedDateTime {
+    Timestamp::now().to_zoned_datetime(zone())
 }
 
 /// Refuses to interpret a local time in an unknown zone, which would act as UTC.
@@ -66,19 +66,19 @@ pub(crate) fn check_zone(zone: &TimeZone) -> Result<(), String> {
     ))
 }
 
-pub(crate) fn after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+pub(crate) fn after(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
     let end = text.parse::<Span>().and_then(|span| now.checked_add(span));
     end.map(|end| end.timestamp())
         .map_err(|_invalid| "use a duration such as 10m, 2h or 3d".to_owned())
 }
 
 /// Reads a time or a duration. `14:30:00` could be either, and is a time of day like `14:30`.
-pub(crate) fn at_or_after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+pub(crate) fn at_or_after(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
     if text.contains(':') { at(text, now) } else { after(text, now).or_else(|_| at(text, now)) }
 }
 
 /// A time of day means its next occurrence. Of a time that a clock change repeats, the first one ahead counts.
-pub(crate) fn at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+pub(crate) fn at(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
     if let Ok(exact) = text.parse() {
         return Ok(exact);
     }
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn times_are_local_and_follow_clock_changes() {
         let berlin = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        let now = "2027-03-27T11:00Z".parse::<Timestamp>().unwrap().to_zoned(berlin);
+        let now = "2027-03-27T11:00Z".parse::<Timestamp>().unwrap().to_zoned_datetime(berlin);
         for (text, utc) in [
             ("14:30", "03-27T13:30"),
             ("8:00", "03-28T06:00"),
@@ -147,7 +147,8 @@ mod tests {
 
     #[test]
     fn every_combination_of_parts_is_read_exactly_or_refused() {
-        let now = "2027-02-28T11:00Z".parse::<Timestamp>().unwrap().to_zoned(TimeZone::UTC);
+        let now =
+            "2027-02-28T11:00Z".parse::<Timestamp>().unwrap().to_zoned_datetime(TimeZone::UTC);
         let mut understood = 0;
         for day in ["2027-03-01", "20270301", "tomorrow", "Tomorrow", "2027-3-1", "01.03.2027"] {
             for separator in [" ", "T", "t", "  ", "_", ", ", " at "] {

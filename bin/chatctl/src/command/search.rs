@@ -64,7 +64,7 @@ fn local_midnight(day: &str) -> Result<Option<Timestamp>, String> {
     };
     let zone = when::zone();
     when::check_zone(&zone)?;
-    Ok(day.to_zoned(zone).ok().map(|it| it.timestamp()))
+    Ok(day.to_zoned_datetime(zone).ok().map(|it| it.timestamp()))
 }
 
 /// Parses a date like `2026-01-31` or a timestamp like `2026-01-31T12:00:00Z` into RFC 3339.

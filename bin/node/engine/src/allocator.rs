@@ -21,9 +21,5 @@ impl Memory for NodeMemory {
 /// Returns free memory to the OS. Call it after hashing a password: the allocator would otherwise cache a large block
 /// that nothing else needs.
 pub(crate) fn release_free_memory() {
-    // SAFETY: it may be called at any time, by any thread.
-    #[expect(unsafe_code, reason = "the allocator is written in C")]
-    unsafe {
-        libmimalloc_sys::mi_collect(true);
-    }
+    mimalloc::collect(true);
 }

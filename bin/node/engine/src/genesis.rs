@@ -165,8 +165,8 @@ impl Genesis {
             (true, Some(backup)) => Payload::V2(self.into(), backup),
             (false, backup) => Payload::V3(self.into(), backup, settings),
         };
-        let payload = postcard::to_allocvec(&payload)
-            .expect("numbers, text and lists of them can be encoded");
+        let payload =
+            postcard::to_vec(&payload).expect("numbers, text and lists of them can be encoded");
         assert!(payload.len() <= PAYLOAD_BYTES_MAX);
         let length = u32::try_from(payload.len()).expect("checked against the bound");
         let mut bytes = Vec::with_capacity(HEADER_BYTES + payload.len());
@@ -207,10 +207,10 @@ impl Genesis {
         }
         let (decoded, rest) = postcard::take_from_bytes::<Payload>(payload).map_err(|error| {
             // This is the one error that serde itself raises: an unknown variant.
-            if error == postcard::Error::SerdeDeCustom {
+            if matches!(error, postcard::DeserializerError::Custom(_)) {
                 GenesisError::Newer
             } else {
-                GenesisError::Malformed(format!("it cannot be decoded: {error}"))
+                GenesisError::Malformed("it cannot be decoded".into())
             }
         })?;
         if !rest.is_empty() {

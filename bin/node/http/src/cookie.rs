@@ -7,8 +7,6 @@
 //!   same host name. No other site can therefore make a browser use it.
 //! - No other route reads the cookie.
 
-use std::convert::Infallible;
-
 use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, HeaderValue, header, request::Parts},
@@ -81,9 +79,9 @@ const ATTRIBUTES: &str = "Path=/; Secure; HttpOnly; SameSite=Strict";
 const ATTRIBUTES_PLAIN: &str = "Path=/; HttpOnly; SameSite=Strict";
 
 impl FromRequestParts<Api> for CookiePolicy {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, !> {
         let is_web_client = is_web_client(parts);
         Ok(Self { is_web_client, is_plain: origin::is_plain_loopback(&parts.headers) })
     }
@@ -113,9 +111,9 @@ impl FromRequestParts<Api> for TokenCaller {
 }
 
 impl IntoResponseParts for SetCookie {
-    type Error = Infallible;
+    type Error = !;
 
-    fn into_response_parts(self, mut response: ResponseParts) -> Result<ResponseParts, Infallible> {
+    fn into_response_parts(self, mut response: ResponseParts) -> Result<ResponseParts, !> {
         for cookie in self.0 {
             response.headers_mut().append(header::SET_COOKIE, cookie);
         }

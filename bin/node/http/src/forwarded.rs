@@ -102,7 +102,7 @@ pub(crate) fn hops(headers: &HeaderMap) -> impl Iterator<Item = IpAddr> {
 /// Parses an address. Some load balancers add a port, or brackets around IPv6.
 fn parse_hop(entry: &[u8]) -> Option<IpAddr> {
     let text = str::from_utf8(entry.trim_ascii()).ok()?;
-    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+    let bare = text.strip_circumfix('[', ']').unwrap_or(text);
     let with_port = || text.parse::<SocketAddr>().ok().map(|address| address.ip());
     bare.parse().ok().or_else(with_port).map(|address| address.to_canonical())
 }

@@ -53,7 +53,9 @@ pub(crate) fn with_whole_numbers(json: &[u8]) -> Cow<'_, [u8]> {
             b'-' | b'0'..=b'9' => number_length(rest),
             _ => 1,
         });
-        if let Some(number) = Some(token).filter(|_| *first != b'"').and_then(integer_form) {
+        if *first != b'"'
+            && let Some(number) = integer_form(token)
+        {
             let before = uncopied.len() - rest.len();
             output.extend_from_slice(&uncopied[..before]);
             output.extend_from_slice(number.as_bytes());
@@ -121,6 +123,8 @@ fn integer_form(token: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -159,7 +163,7 @@ mod tests {
             "",
         ] {
             let read = with_whole_numbers(same.as_bytes());
-            assert!(matches!(read, Cow::Borrowed(read) if read == same.as_bytes()), "{same}");
+            assert_matches!(read, Cow::Borrowed(read) if read == same.as_bytes(), "{same}");
         }
     }
 }

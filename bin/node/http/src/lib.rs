@@ -52,7 +52,7 @@ mod ws;
 #[cfg(test)]
 mod tests;
 
-use std::{convert::Infallible, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
+use std::{net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
 use address_limit::{AddressLimit, AddressPermit};
 pub use api::{
@@ -204,7 +204,6 @@ pub fn bind(options: &Options) -> Result<Listener, HttpError> {
 
 impl Listener {
     /// Serves clients until `shutdown` is true and in-flight requests have completed.
-    #[must_use]
     pub fn serve(
         self,
         service: Service,
@@ -259,7 +258,7 @@ struct ApiState {
     frame_cache: ws::FrameCache,
     shutdown: watch::Receiver<bool>,
     /// Never sent on. Shutdown waits until every handle has been dropped.
-    _alive: mpsc::Sender<Infallible>,
+    _alive: mpsc::Sender<!>,
 }
 
 impl Deref for Api {
@@ -275,7 +274,7 @@ impl Api {
         service: Service,
         options: &Options,
         shutdown: watch::Receiver<bool>,
-        alive: mpsc::Sender<Infallible>,
+        alive: mpsc::Sender<!>,
     ) -> Self {
         let trusted_proxies = forwarded::TrustedProxies::new(options);
         let heartbeat_interval = options.sockets.ping_interval;

@@ -196,7 +196,7 @@ fn check_host(names: &Names, request: &Request, clients: &[String]) -> Result<()
 pub(crate) fn host(authority: &str) -> Option<String> {
     let authority: Authority = authority.parse().ok().filter(is_host_and_port)?;
     let host = authority.host().to_ascii_lowercase();
-    let inside = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let inside = host.strip_circumfix('[', ']');
     Some(inside.unwrap_or(&host).to_owned())
 }
 

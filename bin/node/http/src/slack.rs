@@ -229,7 +229,7 @@ async fn arguments(api: &Api, request: Request) -> Result<Arguments, Error> {
     let Some(boundary) = boundary else { return Arguments::parse(&query, &body) };
     let invalid =
         |error: &dyn std::fmt::Display| Error::new("invalid_form_data", error.to_string());
-    let body = futures_util::stream::iter([Ok::<_, std::convert::Infallible>(body)]);
+    let body = futures_util::stream::iter([Ok::<_, !>(body)]);
     let (mut form, mut fields) = (multer::Multipart::new(body, boundary), serde_json::Map::new());
     while let Some(field) = form.next_field().await.map_err(|it| invalid(&it))? {
         let name = field.name().unwrap_or_default().to_owned();

@@ -1,6 +1,9 @@
 //! The client against a scripted server. `tests/external/ldap.rs` has the tests against real ones.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    assert_matches,
+    sync::{Arc, Mutex},
+};
 
 use proptest::{collection::vec, prelude::any, proptest};
 use rustls::{ServerConfig, pki_types::PrivateKeyDer};
@@ -299,7 +302,7 @@ async fn an_account_expires_only_at_a_past_time() {
     let expiring = |ticks: &str| found(&[ann_with("accountExpires", &[ticks.as_bytes()])]);
     // The third is in the year 3000.
     for never in ["0", "9223372036854775807", "441481536000000000", "-1", "soon"] {
-        assert!(matches!(lookup(expiring(never)).await, Ok(Lookup::One(_))), "{never}");
+        assert_matches!(lookup(expiring(never)).await, Ok(Lookup::One(_)), "{never}");
     }
     assert_eq!(lookup(expiring("1")).await, Ok(Lookup::Expired { at_s: 0 }));
     let directory = directory(&[&Scripted::start(expiring("132223104000000000"), None).await.url]);
@@ -321,10 +324,7 @@ async fn an_account_is_disabled_by_an_administrator_and_not_by_a_lockout() {
     ] {
         let with = |value: &str| found(&[ann_with(&attribute.to_lowercase(), &[value.as_bytes()])]);
         for value in enabled {
-            assert!(
-                matches!(lookup(with(value)).await, Ok(Lookup::One(_))),
-                "{attribute}: {value}"
-            );
+            assert_matches!(lookup(with(value)).await, Ok(Lookup::One(_)), "{attribute}: {value}");
         }
         for value in disabled {
             let server = Scripted::start(with(value), None).await;

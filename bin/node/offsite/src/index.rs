@@ -146,7 +146,7 @@ impl Index {
         let authentic = || {
             let [start, middle, end] = PARTS.map(str::as_bytes);
             let (tag, rest) = file.strip_prefix(start)?.split_at_checked(64)?;
-            let body = rest.strip_prefix(middle)?.strip_suffix(end)?;
+            let body = rest.strip_circumfix(middle, end)?;
             hmac::verify(&key.mac(), body, &hex::decode(tag).ok()?).ok().map(|()| body)
         };
         let Some(body) = authentic() else { return Ok(None) };

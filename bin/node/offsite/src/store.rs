@@ -60,9 +60,7 @@ pub struct Listed {
 /// Writes an object, and reads it back.
 pub(crate) fn put_verified(store: &dyn Store, key: &str, contents: &Bytes) -> Result<(), Error> {
     store.put(key, contents.clone())?;
-    (store.get(key, contents.len())?.as_ref() == Some(contents))
-        .then_some(())
-        .ok_or(Error::ReadBack)
+    (store.get(key, contents.len())?.as_ref() == Some(contents)).ok_or(Error::ReadBack)
 }
 
 /// Runs `read`, which reads the object `key`, and tells a bad object from an outage. The error is

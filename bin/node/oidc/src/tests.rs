@@ -3,6 +3,7 @@
 mod refresh;
 
 use std::{
+    assert_matches,
     collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, MutexGuard},
 };
@@ -151,18 +152,14 @@ fn encode(value: &Value) -> String {
 
 #[track_caller]
 fn assert_refused(result: Result<Person, OidcError>, reason: &str) {
-    assert!(
-        matches!(&result, Err(OidcError::Refused(text)) if text.contains(reason)),
-        "{result:?}"
-    );
+    assert_matches!(&result, Err(OidcError::Refused(text)) if text.contains(reason),
+        "{result:?}");
 }
 
 #[track_caller]
 fn assert_unavailable<T: fmt::Debug>(result: Result<T, OidcError>, reason: &str) {
-    assert!(
-        matches!(&result, Err(OidcError::Unavailable(text)) if text.contains(reason)),
-        "{result:?}"
-    );
+    assert_matches!(&result, Err(OidcError::Unavailable(text)) if text.contains(reason),
+        "{result:?}");
 }
 
 #[test]

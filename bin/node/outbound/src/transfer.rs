@@ -1,7 +1,6 @@
 //! Large requests to the operator's own URLs. They may take any time, as long as they make progress.
 
 use std::{
-    convert::Infallible,
     pin::{Pin, pin},
     sync::{
         Arc,
@@ -105,12 +104,12 @@ struct Paced {
 
 impl Body for Paced {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         if self.rest.is_empty() {
             return Poll::Ready(None);
         }

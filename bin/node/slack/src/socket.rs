@@ -171,7 +171,7 @@ impl Socket {
                 _ = pings.tick() => {
                     let is_alive = self.last_heard.elapsed() < IDLE_TIMEOUT;
                     let sent = timeout(STEP_TIMEOUT, frames.send(Message::Ping(Vec::new().into()))).await;
-                    (is_alive && matches!(sent, Ok(Ok(())))).then_some(()).ok_or_else(disconnected)?;
+                    (is_alive && matches!(sent, Ok(Ok(())))).ok_or_else(disconnected)?;
                 }
             }
         }

@@ -484,7 +484,7 @@ pub(crate) fn ensure_empty_dir(dir: &Path) -> Result<(), NodeError> {
             dir.display()
         ))),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            if let Some(parent) = dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+            if let Some(parent) = dir.parent().filter(|parent| !parent.is_empty()) {
                 fs::create_dir_all(parent).map_err(NodeError::io("create", parent))?;
             }
             Ok(durable_fs::create_dir(dir)?)

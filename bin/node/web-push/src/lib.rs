@@ -91,7 +91,7 @@ pub fn request(
     if payload.len() > PAYLOAD_BYTES_MAX {
         return Err(PushError::PayloadTooLarge);
     }
-    let body = web_push_native::encrypt(payload.into(), &to.public_key, &to.auth.into());
+    let body = web_push_native::encrypt(payload.into(), &to.public_key, &to.auth);
     let mut body = body.or(Err(PushError::Encryption))?;
     // The library declares a record size that equals the record's length, but RFC 8291 requires a greater one.
     let (size, position) = RECORD_SIZE;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use http::Uri;
-use web_push_native::p256::{PublicKey, elliptic_curve::sec1::ToEncodedPoint as _};
+use web_push_native::p256::{PublicKey, elliptic_curve::sec1::ToSec1Point as _};
 
 use crate::PushError;
 
@@ -52,7 +52,7 @@ impl Subscription {
     /// Encodes the subscription for storage: the public key, the authentication secret, and the endpoint.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        let public_key = self.public_key.to_encoded_point(false);
+        let public_key = self.public_key.to_sec1_point(false);
         [public_key.as_bytes(), &self.auth, self.endpoint().as_bytes()].concat()
     }
 

@@ -85,7 +85,7 @@ fn the_largest_payload_fits_a_push_service() {
     let send = |body: &str, topic| request(&to, &notification(body), topic, TTL, &signer, NOW_S);
     let empty = send("", 1).unwrap();
     let key = SecretKey::from_slice(&decode(PRIVATE)).unwrap();
-    let plain = web_push_native::decrypt(empty.body().clone(), &key, &to.auth.into()).unwrap();
+    let plain = web_push_native::decrypt(empty.body().clone(), &key, &to.auth).unwrap();
     let body = "x".repeat(PAYLOAD_BYTES_MAX - plain.len());
     let largest = send(&body, 1).unwrap();
     assert!(largest.body().len() <= 4_096);

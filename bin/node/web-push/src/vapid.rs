@@ -11,7 +11,7 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde_json::json;
 use web_push_native::p256::{
     SecretKey,
-    elliptic_curve::{rand_core::OsRng, sec1::ToEncodedPoint as _},
+    elliptic_curve::{Generate as _, sec1::ToSec1Point as _},
     pkcs8::EncodePrivateKey as _,
 };
 
@@ -31,7 +31,7 @@ impl KeyPair {
     /// Creates a random key pair.
     #[must_use]
     pub fn generate() -> Self {
-        Self(SecretKey::random(&mut OsRng))
+        Self(SecretKey::generate())
     }
 
     /// Decodes the result of [`KeyPair::private`].
@@ -49,7 +49,7 @@ impl KeyPair {
     /// The uncompressed public key, which browsers take as `applicationServerKey`.
     #[must_use]
     pub fn public(&self) -> Vec<u8> {
-        self.0.public_key().to_encoded_point(false).as_bytes().to_vec()
+        self.0.public_key().to_sec1_point(false).as_bytes().to_vec()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Imported accounts: their names, merging, and bots.
 
-use std::{format, vec, vec::Vec};
+use std::{format, vec};
 
 use super::{assert_round_trips, importing, new_account};
 use crate::{
@@ -109,7 +109,7 @@ fn bots_beyond_the_limit_become_suspended_accounts_that_nobody_can_claim() {
 #[test]
 fn account_steps_are_limited() {
     let mut world = importing();
-    let merged = postcard::to_extend(&vec![world.id("mia"); ACCOUNTS_MAX - 1], Vec::new()).unwrap();
+    let merged = postcard::to_vec(&vec![world.id("mia"); ACCOUNTS_MAX - 1]).unwrap();
     (checkpoint::ACCOUNTS.load)(&mut world.state, &merged).unwrap();
     let step = Step::Account(NewAccount { merge: true, ..new_account("mia") });
     world.bulk_step(step.clone());

@@ -318,8 +318,7 @@ fn channels_and_conversation_steps_are_limited() {
     assert_eq!(world.unchecked_step(step("beyond")), Err(Rejection::TooManyChannels));
 
     let mut world = importing();
-    let deleted =
-        postcard::to_extend(&(ConversationId(0), None::<&str>, false), Vec::new()).unwrap();
+    let deleted = postcard::to_vec(&(ConversationId(0), None::<&str>, false)).unwrap();
     for _ in 1..IMPORTED_CONVERSATIONS_MAX {
         (checkpoint::CONVERSATIONS.load)(&mut world.state, &deleted).unwrap();
     }

@@ -1,6 +1,6 @@
 //! The times at which the archiver purges, and requests a checkpoint.
 
-use std::path::Path;
+use std::{assert_matches, path::Path};
 
 use election::StoreId;
 use wal::{Entry, EntryKind, Log, Op, RealIo};
@@ -77,7 +77,7 @@ fn a_quiet_node_requests_a_checkpoint_after_its_interval() {
     let mut archiver = Archiver::new(&shared, Box::new(FreeSpace::UNLIMITED));
     for (pause, request) in [(0, None), (interval.0 - 1, None), (1, Some(0))] {
         time.run_for(pause);
-        assert!(matches!(archiver.step().unwrap(), Step::Wait(_)));
+        assert_matches!(archiver.step().unwrap(), Step::Wait(_));
         assert_eq!(shared.history.check_report().wants_checkpoint_after, request);
     }
 }

@@ -117,7 +117,7 @@ impl Writer {
 
     /// Writes the cluster settings. They must directly follow the header.
     pub fn settings(&mut self, settings: Settings, out: &mut Vec<u8>) {
-        let body = postcard::to_allocvec(&SettingsV1::from(settings));
+        let body = postcard::to_vec(&SettingsV1::from(settings));
         self.record(SETTINGS, &[&body.expect("plain structs always encode into memory")], out);
     }
 

@@ -212,7 +212,10 @@ impl CheckpointError {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Read as _, Write as _};
+    use std::{
+        assert_matches,
+        io::{Read as _, Write as _},
+    };
 
     use super::*;
     use crate::{Applied, Unsupported};
@@ -242,14 +245,14 @@ mod tests {
     #[test]
     fn the_error_of_the_disk_survives_a_serializer() {
         let written = Sink::fill(&Careless(vec![1]), &mut |_| Err(wal::Error::Poisoned));
-        assert!(matches!(written, Err(wal::Error::Poisoned)), "{written:?}");
+        assert_matches!(written, Err(wal::Error::Poisoned));
         let loaded = Chunks::load::<Careless>(
             &mut iter::once(Err(wal::Error::Poisoned)),
             0,
             Path::new(""),
             0,
         );
-        assert!(matches!(loaded, Err(CheckpointError::Read(wal::Error::Poisoned))), "{loaded:?}");
+        assert_matches!(loaded, Err(CheckpointError::Read(wal::Error::Poisoned)));
     }
 
     #[test]

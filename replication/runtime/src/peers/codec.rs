@@ -76,8 +76,7 @@ struct Encoder(Vec<u8>);
 
 impl Codec for Encoder {
     fn field<T: Serialize>(&mut self, value: &mut T) -> Option<()> {
-        self.0 = postcard::to_extend(value, std::mem::take(&mut self.0)).ok()?;
-        Some(())
+        postcard::to_extend(value, &mut self.0).ok()
     }
 
     fn watermark(&mut self, value: &mut Option<Watermark>) -> Option<()> {

@@ -167,7 +167,7 @@ fn a_report_has_its_released_bytes() {
         ..settings
     };
     let voting = health::Voting::new(&ClusterConfig { settings, ..config }, (2, 3));
-    assert_eq!(postcard::to_allocvec(&voting).unwrap(), [2, 3, 4, 1, 1, 1, 5, 6, 1]);
+    assert_eq!(postcard::to_vec(&voting).unwrap(), [2, 3, 4, 1, 1, 1, 5, 6, 1]);
 }
 
 #[test]

@@ -170,6 +170,8 @@ fn spawn(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// The archiver can notice the closed log before the node has reported why it stopped.
@@ -182,6 +184,6 @@ mod tests {
             sender.try_send(Ended::Failed(error.into())).unwrap();
         }
         let found = tasks.other_failure().await;
-        assert!(matches!(found, Some(CoreError::State(StateError::NoState))), "{found:?}");
+        assert_matches!(found, Some(CoreError::State(StateError::NoState)));
     }
 }

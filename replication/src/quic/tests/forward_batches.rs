@@ -1,5 +1,7 @@
 //! Batches of forwarded proposals during a rolling upgrade.
 
+use std::assert_matches;
+
 use super::fixtures::{Ca, NOWHERE, Node, RawClient, hello, voter};
 use crate::{
     Lane, Message,
@@ -22,7 +24,7 @@ async fn an_older_leader_gets_the_proposals_one_by_one() {
         one.up(2).await;
         one.transport.send(voter(2), Lane::Control, Packet::Core(batch.clone()));
         let mut reader = Reader::new(peer.connection.accept_uni().await.unwrap());
-        assert!(matches!(reader.next().await, Ok(Packet::Hello(_))));
+        assert_matches!(reader.next().await, Ok(Packet::Hello(_)));
         for message in expected {
             assert_eq!(reader.next().await.unwrap(), Packet::Core(message));
         }

@@ -1,6 +1,6 @@
 //! Links under simulated network faults.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use bytes::Bytes;
 use election::{Index, NodeId, Term};
@@ -229,7 +229,7 @@ fn only_an_authenticated_close_reports_stepping_down() {
         network.order(2, |transport| transport.close(true));
         network.until("the end is seen", DETECTION_TIME, |network| !network.is_linked(1, 2));
         // The close may be lost. It is then resent in response to any packet.
-        assert!(matches!(last(&network), Some(LinkEvent::SteppedDown | LinkEvent::Lost)));
+        assert_matches!(last(&network), Some(LinkEvent::SteppedDown | LinkEvent::Lost));
     }
     let mut network = Network::pair(7);
     network.order(2, |transport| transport.close(true));

@@ -1,5 +1,7 @@
 //! The presence lane: best effort, and invisible to older peers.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use election::NodeId;
 
@@ -44,7 +46,7 @@ async fn older_peer_gets_neither_the_stream_nor_its_packets() {
     for stream in 0..3 {
         let mut reader = Reader::new(old.connection.accept_uni().await.unwrap());
         if stream == 0 {
-            assert!(matches!(reader.next().await, Ok(Packet::Hello(_))));
+            assert_matches!(reader.next().await, Ok(Packet::Hello(_)));
         }
         assert_eq!(reader.next().await.unwrap(), Packet::GenesisRequest);
         readers.push(reader);

@@ -1,6 +1,6 @@
 //! Peers with a wrong identity or invalid frames are rejected, and the node keeps serving the others.
 
-use std::net::UdpSocket;
+use std::{assert_matches, net::UdpSocket};
 
 use bytes::{BufMut, Bytes};
 use election::{NodeId, VoterId};
@@ -112,7 +112,7 @@ async fn another_node_at_the_dialled_address_is_refused() {
     let dial = async |node: &Node, wanted| {
         let config = credentials(ca.node(3)).client(NodeId(wanted)).unwrap();
         let error = RawClient::with(node, config).await.map(|_| ()).unwrap_err();
-        assert!(matches!(error, ConnectionError::TransportError(_)), "{error}");
+        assert_matches!(error, ConnectionError::TransportError(_));
         error.to_string()
     };
     // The name in the certificate is right, the identity is not.

@@ -1,5 +1,7 @@
 //! Transport startup errors.
 
+use std::assert_matches;
+
 use election::NodeId;
 use rcgen::ExtendedKeyUsagePurpose;
 use rustls::CertificateError;
@@ -25,7 +27,7 @@ async fn bind_error_names_the_address() {
     let (mut options, _events) = options(1, ca.node(1));
     options.listen = first.transport.local_addr();
     let error = Transport::start(options).unwrap_err();
-    assert!(matches!(error, StartError::Bind { .. }), "{error:?}");
+    assert_matches!(error, StartError::Bind { .. });
     assert!(error.to_string().contains(&first.address()), "{error}");
 }
 
@@ -35,16 +37,16 @@ async fn certificates_for_another_identity_are_refused() {
     let (what, error) = refusal(1, ca.node(2));
     let other = IdentityError::Node { found: NodeId(2), expected: NodeId(1) };
     assert_eq!(what, "node certificate");
-    assert!(matches!(error, TlsError::Identity(found) if found == other));
+    assert_matches!(error, TlsError::Identity(found) if found == other);
 
     let names = Names { uris: vec![san_uri(7, NodeId(1))], ..Names::of(1) };
     let (_, error) = refusal(1, ca.issue(&names));
     let other = IdentityError::Cluster { found: 7, expected: CLUSTER };
-    assert!(matches!(error, TlsError::Identity(found) if found == other));
+    assert_matches!(error, TlsError::Identity(found) if found == other);
 
     for uris in [vec![], vec![san_uri(CLUSTER, NodeId(1)), san_uri(CLUSTER, NodeId(2))]] {
         let (_, error) = refusal(1, ca.issue(&Names { uris, ..Names::of(1) }));
-        assert!(matches!(error, TlsError::Identity(IdentityError::Absent)), "{error}");
+        assert_matches!(error, TlsError::Identity(IdentityError::Absent));
     }
 }
 
@@ -56,19 +58,19 @@ async fn certificates_that_peers_would_refuse_are_refused() {
         other => panic!("{other:?}"),
     };
     let error = invalid(ca.issue(&Names { years: (2020, 2021), ..Names::of(1) }));
-    assert!(matches!(error, CertificateError::ExpiredContext { .. }), "{error}");
+    assert_matches!(error, CertificateError::ExpiredContext { .. });
     let error = invalid(ca.issue(&Names { years: (2110, 2120), ..Names::of(1) }));
-    assert!(matches!(error, CertificateError::NotValidYetContext { .. }), "{error}");
+    assert_matches!(error, CertificateError::NotValidYetContext { .. });
     let error = invalid(ca.issue(&Names { dns: server_name(NodeId(2)), ..Names::of(1) }));
-    assert!(matches!(error, CertificateError::NotValidForNameContext { .. }), "{error}");
+    assert_matches!(error, CertificateError::NotValidForNameContext { .. });
     for usage in [ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth] {
         let error = invalid(ca.issue(&Names { usages: vec![usage], ..Names::of(1) }));
-        assert!(matches!(error, CertificateError::InvalidPurposeContext { .. }), "{error}");
+        assert_matches!(error, CertificateError::InvalidPurposeContext { .. });
     }
     let foreign = TlsOptions { ca_pem: Ca::new().node(1).ca_pem, ..ca.node(1) };
     let error = invalid(foreign);
     // The two CAs have the same name, so only the signature differs.
-    assert!(matches!(error, CertificateError::BadSignature), "{error}");
+    assert_matches!(error, CertificateError::BadSignature);
 }
 
 #[tokio::test]

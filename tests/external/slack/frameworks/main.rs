@@ -2,9 +2,6 @@
 //!
 //! They take long to install, so this is a command outside the test tiers. The script `run` installs them and runs it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output explains a failure")]
-
 #[path = "../fixture.rs"]
 mod fixture;
 

@@ -1,6 +1,6 @@
 //! Creates a cluster with `setup`, `invite` and `join`.
 
-use std::{fs, process::Stdio};
+use std::{assert_matches, fs, process::Stdio};
 
 use tokio::{process::Command, time::timeout};
 
@@ -60,6 +60,6 @@ impl Cluster {
         let token = invite.stdout.take().and_then(|pipe| pipe.try_into().ok()).expect("a pipe");
         self.spawn_command(id, &["join", ALLOW_TMPFS, "--dir"], &self.node_dir(id), token);
         let output = timeout(WAIT_TIMEOUT, invite.wait_with_output()).await;
-        assert!(matches!(&output, Ok(Ok(output)) if output.status.success()), "{output:?}");
+        assert_matches!(&output, Ok(Ok(output)) if output.status.success());
     }
 }

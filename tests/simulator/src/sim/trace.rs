@@ -43,7 +43,6 @@ impl Trace {
     }
 
     /// Adds an event to the hash and to the recent events, and prints it if tracing is on.
-    #[expect(clippy::print_stdout, reason = "`--trace` shows every event as it happens")]
     pub(crate) fn event(&mut self, at: Micros, event: Event) {
         self.mix(at.0);
         self.mix(hash_bytes(event.what.as_bytes()));
@@ -60,7 +59,6 @@ impl Trace {
     }
 
     /// Prints details of an event if tracing is on. Details do not affect the hash.
-    #[expect(clippy::print_stdout, reason = "`--trace` shows every event as it happens")]
     pub(crate) fn detail(&self, what: &dyn fmt::Debug) {
         if self.print {
             println!("{:>18}{what:?}", "");

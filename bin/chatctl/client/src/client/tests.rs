@@ -1,6 +1,9 @@
 //! Client tests against mock nodes on loopback that crash, hang, reject requests and lose responses.
 
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::{
+    assert_matches,
+    sync::atomic::{AtomicUsize, Ordering::SeqCst},
+};
 
 use futures_util::{SinkExt, StreamExt};
 use tokio::{
@@ -186,7 +189,7 @@ async fn a_lost_response_is_retried_with_the_same_id() {
 async fn no_reachable_node_means_nothing_was_done() {
     let client = client(vec![dead().await, dead().await], 150);
     let error = client.send(&hello()).await.unwrap_err();
-    assert!(matches!(error, ClientError::Unavailable { .. }), "{error:?}");
+    assert_matches!(error, ClientError::Unavailable { .. });
     assert_eq!(error.exit_code(), 3);
 }
 

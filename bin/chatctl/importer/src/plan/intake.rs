@@ -62,7 +62,7 @@ impl Messages {
                     last.max(time_us),
                 ));
             }
-            let record = postcard::to_allocvec(&message).map_err(io::Error::other);
+            let record = postcard::to_vec(&message).map_err(io::Error::other);
             record.and_then(|it| sorter.push(key(&message), &it)).map_err(ImportError::Sort)
         })?;
         skipped.merge(own);

@@ -1,7 +1,7 @@
 //! Tests of the ways to pack an export, and of the archives that are refused.
 
 use std::{
-    fs,
+    assert_matches, fs,
     io::{Cursor, Read, Write},
     os::unix::fs::symlink,
     path::Path,
@@ -125,7 +125,7 @@ fn a_single_file_is_its_own_export() {
     assert_eq!(read(&mut source, "export.jsonl").unwrap(), b"content");
     for changed in ["short", "much longer"] {
         fs::write(root.path().join("export.jsonl"), changed).unwrap();
-        assert!(matches!(read(&mut source, "export.jsonl"), Err(ImportError::Corrupt { .. })));
+        assert_matches!(read(&mut source, "export.jsonl"), Err(ImportError::Corrupt { .. }));
     }
 }
 
@@ -163,7 +163,7 @@ fn symbolic_links_stay_inside_the_export() {
             (source.refused(), read(&mut source, "d/in").unwrap()),
             (4, b"content".to_vec())
         );
-        assert!(matches!(read(&mut source, "up/secret"), Err(ImportError::Read { .. })));
+        assert_matches!(read(&mut source, "up/secret"), Err(ImportError::Read { .. }));
     }
 }
 
@@ -193,10 +193,10 @@ fn unusable_archives_are_named() {
     }
     for length in 2..good.len() {
         let error = Source::from_zip_bytes(&good[..length]).unwrap_err();
-        assert!(matches!(error, ImportError::Truncated { .. }), "{length}: {error}");
+        assert_matches!(error, ImportError::Truncated { .. }, "{length}: {error}");
     }
     let mut flipped = Source::from_zip_bytes(&patched(b"content", &|it| it[0] ^= 1)).unwrap();
-    assert!(matches!(read(&mut flipped, "one"), Err(ImportError::Corrupt { .. })));
+    assert_matches!(read(&mut flipped, "one"), Err(ImportError::Corrupt { .. }));
 }
 
 #[test]

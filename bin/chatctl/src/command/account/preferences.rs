@@ -2,7 +2,7 @@
 
 use chat::{notifications::KEYWORDS_PREFERENCE, push::due::DEFAULT_LEVEL_PREFERENCE};
 use clap::Args;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use serde_json::json;
 
 use crate::{
@@ -109,7 +109,7 @@ pub(super) async fn store_time_zone(app: &App) {
 }
 
 /// The offset from UTC in minutes, and its next change.
-fn time_zone_preferences(now: &Zoned) -> Vec<(String, String)> {
+fn time_zone_preferences(now: &ZonedDateTime) -> Vec<(String, String)> {
     if now.time_zone().is_unknown() {
         return Vec::new();
     }
@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn the_time_zone_is_stored_with_its_next_clock_change() {
         let berlin = jiff::tz::TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        let now = "2027-01-01T00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned(berlin);
+        let now = "2027-01-01T00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned_datetime(berlin);
         let expected = json!([["utc-offset", "60"], ["clock-change:60", "1806195600 120"]]);
         assert_eq!(json!(time_zone_preferences(&now)), expected);
     }

@@ -141,6 +141,8 @@ fn message(text: &str) -> Result<String, ClientError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -153,10 +155,8 @@ mod tests {
             ("\n  one\n/quit\n", "  one\n/quit"),
         ] {
             let parsed = parse(line).unwrap();
-            assert!(
-                matches!(&parsed, Submitted::Action(LineAction::Send { text, reply_to: None }) if text == sent),
-                "{parsed:?}"
-            );
+            assert_matches!(&parsed, Submitted::Action(LineAction::Send { text, reply_to: None }) if text == sent,
+                "{parsed:?}");
         }
         for (line, parsed) in [
             (" \n ", "Nothing"),

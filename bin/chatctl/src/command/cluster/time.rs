@@ -115,7 +115,7 @@ fn describe(app: &App, preview: Option<&TimeToConfirm>) -> String {
 /// Requires the node's clock to show this day, in the user's time zone.
 fn check_date(app: &App, preview: Option<&TimeToConfirm>, date: Date) -> Result<(), ClientError> {
     let time = preview.and_then(|it| it.time.parse::<Timestamp>().ok());
-    if time.is_some_and(|time| time.to_zoned(when::zone()).date() == date) {
+    if time.is_some_and(|time| time.to_zoned_datetime(when::zone()).date() == date) {
         return Ok(());
     }
     app.output.note(&describe(app, preview));

@@ -28,7 +28,7 @@ pub fn read(data_dir: &Path) -> Option<AcmeCertificate> {
 /// The file cannot be written.
 pub fn write(data_dir: &Path, certificate: &AcmeCertificate) -> Result<(), FileError> {
     // Numbers, strings and lists always encode.
-    let mut bytes = postcard::to_allocvec(certificate).unwrap_or_default();
+    let mut bytes = postcard::to_vec(certificate).unwrap_or_default();
     bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
     durable_fs::replace_file(&data_dir.join(FILE), &bytes, Access::Private)
 }

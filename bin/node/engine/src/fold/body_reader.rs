@@ -67,7 +67,7 @@ impl Fold {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use std::{assert_matches, sync::Arc};
 
     use chat::{AccountId, Action, Body, Register, RequestId, SessionId, Target};
     use election::Index;
@@ -165,7 +165,7 @@ mod tests {
                 Err(error) => break error,
             }
         };
-        assert!(matches!(error, LiveError::Missing(5)), "{error}");
+        assert_matches!(error, LiveError::Missing(5));
     }
 
     #[test]

@@ -124,8 +124,7 @@ impl Builder<'_> {
             Tag::Strong => node(Kind::Bold),
             Tag::Strikethrough => node(Kind::Strike),
             Tag::Link { dest_url, title, .. } => {
-                let (label, url) =
-                    source.strip_prefix('[')?.strip_suffix(')')?.rsplit_once("](")?;
+                let (label, url) = source.strip_circumfix('[', ')')?.rsplit_once("](")?;
                 // A title or a malformed URL would hide typed characters.
                 let is_simple = url.len() == dest_url.len() && title.is_empty();
                 (is_simple && links::is_allowed(url) && !label.trim().is_empty()).then_some(())?;

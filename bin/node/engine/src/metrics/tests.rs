@@ -1,6 +1,6 @@
 //! Tests that the output is valid `OpenMetrics` and that WAL I/O is measured.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{assert_matches, collections::BTreeMap, sync::Arc, time::Duration};
 
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term, VoterId};
 use replicated_log::{
@@ -47,7 +47,7 @@ fn every_family_is_named_described_and_typed() {
     assert_eq!(typed, described.len());
     for unit in text.lines().filter_map(|line| line.strip_prefix("# UNIT ")) {
         let (name, unit) = unit.split_once(' ').unwrap();
-        assert!(matches!(unit, "seconds" | "bytes"), "{name} in {unit}");
+        assert_matches!(unit, "seconds" | "bytes", "{name} in {unit}");
         assert!(name.ends_with(unit), "{name} in {unit}");
     }
     let resident = sample(&text, "holdfast_process_resident_memory_bytes");

@@ -124,7 +124,7 @@ impl Timeline {
 
     fn broadcast(&self, history: Option<&History>) {
         if let Some((history, peers)) = history.zip(self.peers.get())
-            && let Ok(packet) = postcard::to_extend(history, vec![MARKER])
+            && let Ok(packet) = postcard::serialize_with_flavor(history, vec![MARKER])
         {
             // The exchange is repeated, so a full queue may drop the packet.
             drop(peers.try_send(packet.into()));

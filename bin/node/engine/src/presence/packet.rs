@@ -29,7 +29,7 @@ pub(super) enum Packet {
 impl Packet {
     pub(super) fn encode(&self) -> Bytes {
         // Plain numbers always encode.
-        postcard::to_allocvec(self).unwrap_or_default().into()
+        postcard::to_vec(self).unwrap_or_default().into()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {

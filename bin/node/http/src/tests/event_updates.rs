@@ -1,6 +1,6 @@
 //! Events for edited and deleted messages, deleted accounts and the cluster status.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use chat::{Action, MessageId};
 use engine::{
@@ -281,7 +281,7 @@ async fn cluster_status_subscriber_receives_heartbeat_frames() {
     // Other clients receive only pings.
     let (mut plain, _) = node.follow(&bob, None).await;
     for _ in 0..3 {
-        assert!(matches!(plain.next().await, Some(Ok(Message::Ping(_)))));
+        assert_matches!(plain.next().await, Some(Ok(Message::Ping(_))));
     }
 }
 

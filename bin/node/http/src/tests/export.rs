@@ -1,6 +1,7 @@
 //! Exports: the contents of each scope, the audit log, changes during an export, and the limits.
 
 use std::{
+    assert_matches,
     collections::BTreeMap,
     io::{Cursor, Read as _},
     time::Duration,
@@ -327,7 +328,7 @@ async fn a_running_export_follows_deletions_and_ends_with_the_permission() {
     let logged_out =
         interrupted(team.admit(bob, None).await.unwrap(), team.act(bob, "POST /v1/logout"));
     for (result, zip) in [demoted, logged_out] {
-        assert!(matches!(result, Err(ExportFailed::Access(_))), "{result:?}");
+        assert_matches!(result, Err(ExportFailed::Access(_)));
         assert!(zip.len() < 8 * CHUNK_BYTES_MAX);
         ZipArchive::new(Cursor::new(zip)).unwrap_err();
     }

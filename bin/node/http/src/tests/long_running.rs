@@ -1,6 +1,6 @@
 //! Everything that outlasts its request, after every way of losing access.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use chat::{Action, FileId, Setting, TeamAction, limits::CHUNK_BYTES_MAX};
 use engine::{
@@ -128,9 +128,9 @@ async fn downloads_sockets_and_scheduled_messages_end_with_the_access_behind_the
 
         let remaining = lose(&node, loss, &olga, &bob).await;
         let written = backup.write(|_chunk| Err(()));
-        assert!(matches!(written, Err(BackupFailed::Access(_))), "{loss:?}: {written:?}");
+        assert_matches!(written, Err(BackupFailed::Access(_)), "{loss:?}: {written:?}");
         let exported = export.write(|_chunk| panic!("{loss:?}: the export continues"));
-        assert!(matches!(exported, Err(ExportFailed::Access(_))), "{loss:?}: {exported:?}");
+        assert_matches!(exported, Err(ExportFailed::Access(_)), "{loss:?}: {exported:?}");
         assert_eq!(download.next().await.is_ok(), loss == Loss::Demoted, "{loss:?}");
         if loss != Loss::Demoted {
             node.call(

@@ -1,6 +1,6 @@
 //! Invalid input is rejected with the standard error object and has no effect.
 
-use std::net::SocketAddr;
+use std::{assert_matches, net::SocketAddr};
 
 use engine::config::Limits;
 use reqwest::{Method, StatusCode};
@@ -170,7 +170,7 @@ async fn invalid_token_is_rejected() {
             TestResponse::of(node.request(Method::GET, "/v1/me").header("Authorization", value))
                 .await;
         assert_eq!(response.status, StatusCode::UNAUTHORIZED, "{header}");
-        assert!(matches!(response.code(), "unauthenticated" | "session_ended"));
+        assert_matches!(response.code(), "unauthenticated" | "session_ended");
         assert_eq!(response.header("www-authenticate"), "Bearer");
     }
 }
@@ -238,7 +238,7 @@ async fn bind_error_names_the_port_in_use() {
 fn plain_http_is_only_allowed_on_loopback() {
     let everywhere = SocketAddr::from(([0, 0, 0, 0], 0));
     let error = bind(&Options::new(everywhere, Tls::Off)).unwrap_err();
-    assert!(matches!(error, HttpError::PlainOutsideLoopback { address } if address == everywhere));
+    assert_matches!(error, HttpError::PlainOutsideLoopback { address } if address == everywhere);
 }
 
 /// Browsers use the team's public name. `chatctl` and other nodes' web clients use this node's own name or address.

@@ -3,6 +3,7 @@
 mod faults;
 
 use std::{
+    assert_matches,
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
     sync::LazyLock,
@@ -341,7 +342,7 @@ fn an_unreadable_index_stops_deletion_until_it_rotates_out() {
     let (store, mut log, _) = with_backups(&["a", "b"]);
     store.replace(&log.newest.unwrap().key(&KEY.1), "garbage");
     let mut leader = Leader::default();
-    assert!(matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::Damaged(_))));
+    assert_matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::Damaged(_)));
     assert_eq!((store.words(), store.count("/data/")), (["c", "a"].map(str::to_owned).into(), 3));
     leader.back_up(&store, &mut log, "d");
     assert_eq!(
@@ -366,7 +367,7 @@ fn the_provider_cannot_forge_or_rename_a_backup() {
     assert_eq!(store.words(), ["c", "b"], "they do not stop the rotation");
 
     let later = Index::sign(br#"{"version":2}"#, &KEY.1);
-    assert!(matches!(Index::decode(&later, forged, &KEY.1), Err(Error::Newer)));
+    assert_matches!(Index::decode(&later, forged, &KEY.1), Err(Error::Newer));
     assert!(
         Catalog::read(&store, &other, false)
             .unwrap_err()
@@ -389,7 +390,7 @@ fn other_series_and_foreign_objects_are_never_deleted() {
     store.now_s.set(2 * UNEXPLAINED_S);
     store.lock_s.set(u64::MAX);
     leader.back_up(&store, &mut log, "b");
-    assert!(matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::NotDeletable)));
+    assert_matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::NotDeletable));
     assert_eq!(store.words().len(), 3);
     store.lock_s.set(0);
     leader.back_up(&store, &mut log, "d");

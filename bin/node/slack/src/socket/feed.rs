@@ -1,7 +1,5 @@
 //! The events of the active socket: a subscription that starts at the bot's progress.
 
-use std::convert::Infallible;
-
 use chat::bots::sockets::{Position, Progress, REPLAY_AGE_US_MAX, UNACKNOWLEDGED_MAX};
 use engine::service::{
     BufferedEvent, ClientEvent, Delivery, Lagged, Subscription, subscription::REPLAY_PAGE,
@@ -86,7 +84,7 @@ impl Feed {
             it.minor_event_time()
                 .is_none_or(|(index, time_us)| index > self.started_at || time_us >= oldest_us)
         });
-        let deliveries = self.subscription.resolve(&events, |_| None::<Infallible>).await?;
+        let deliveries = self.subscription.resolve(&events, |_| None::<!>).await?;
         let event = |delivery| match delivery {
             Delivery::ClientEvent { event, .. } => Some(event),
             Delivery::Hidden | Delivery::Cached(_) => None,

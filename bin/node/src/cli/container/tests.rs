@@ -1,5 +1,7 @@
 //! Tests for preparing a volume, and for the flags of `--for`.
 
+use std::assert_matches;
+
 use election::NodeId;
 use engine::{clock::host_us, genesis::Genesis};
 
@@ -196,7 +198,7 @@ fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() 
     crate::certs::check_node_certificate(&acme, genesis.as_ref()).unwrap();
 
     let _held = lock(volume).unwrap();
-    assert!(matches!(lock(volume), Err(NodeError::InUse { .. })));
+    assert_matches!(lock(volume), Err(NodeError::InUse { .. }));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests for where `node install` puts files and what it rejects.
 
+use std::assert_matches;
+
 use engine::genesis::Genesis;
 
 use super::*;
@@ -61,7 +63,7 @@ fn an_invalid_installation_is_rejected_before_anything_moves() {
     let lock = File::create(args.node_dir.join("data").join(LOG_LOCK)).unwrap();
     lock.lock().unwrap();
     let rejected = command(&args).unwrap_err();
-    assert!(matches!(rejected, NodeError::InUse { .. }), "{rejected}");
+    assert_matches!(rejected, NodeError::InUse { .. });
     assert!(!args.etc.exists() && !args.state.exists(), "nothing was changed");
     drop(lock);
     command(&args).unwrap();

@@ -1,7 +1,7 @@
 //! Tests without a running node. `tests/cluster/joining.rs` has those with one.
 
 use std::{
-    fs,
+    assert_matches, fs,
     io::Read as _,
     net::{TcpListener, UdpSocket},
     path::Path,
@@ -322,7 +322,7 @@ fn a_token_that_is_used_or_foreign_connects_nobody() {
         channel::dial(&channel::open(&foreign, None).unwrap(), &foreign.address).await.unwrap_err()
     };
     let error = pair
-        .join(5, async { assert!(matches!(dial().await, channel::DialError::Refused)) })
+        .join(5, async { assert_matches!(dial().await, channel::DialError::Refused) })
         .unwrap_err();
     assert!(error.to_string().contains("earlier invitation or another cluster"), "{error}");
     assert!(!pair.host.etc().exists());

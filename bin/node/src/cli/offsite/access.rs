@@ -143,7 +143,7 @@ fn parse_file<T>(
 pub(super) fn require_terminal(flag: &str) -> Result<(), NodeError> {
     let problem =
         || NodeError::Usage(format!("there is no terminal for a prompt: pass {flag} FILE"));
-    io::stdin().is_terminal().then_some(()).ok_or_else(problem)
+    io::stdin().is_terminal().ok_or_else(problem)
 }
 
 fn ask(prompt: &str) -> Result<String, NodeError> {

@@ -387,7 +387,7 @@ impl Model {
         let near = self.quorums.next(config, false).iter();
         let naive = near
             .filter(|next| self.naive.is_some_and(|naive| naive.allows_transition(config, **next)));
-        let same = Some(&config).filter(|_| self.bounds.extra_steps);
+        let same = self.bounds.extra_steps.then_some(&config);
         // A leader does not remove itself.
         let next = legal.chain(naive).chain(same).filter(|next| next.voters().contains(node));
         steps.extend(next.map(|next| Step::Append { node, config: *next }));

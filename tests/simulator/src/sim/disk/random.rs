@@ -18,8 +18,8 @@ impl Random {
 
     pub(super) fn sector(&mut self) -> [u8; SECTOR_BYTES] {
         let mut bytes = [0; SECTOR_BYTES];
-        for chunk in bytes.chunks_exact_mut(8) {
-            chunk.copy_from_slice(&self.next().to_le_bytes());
+        for chunk in bytes.as_chunks_mut().0 {
+            *chunk = self.next().to_le_bytes();
         }
         bytes
     }

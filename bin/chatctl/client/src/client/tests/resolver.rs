@@ -3,6 +3,8 @@
 #[cfg(target_os = "linux")]
 mod addresses;
 
+use std::assert_matches;
+
 use tokio::{net::TcpSocket, time::timeout};
 
 use super::*;
@@ -45,7 +47,7 @@ async fn a_node_that_stops_during_a_probe_has_a_closed_port() {
         let stop = async move { drop(listener.accept().await.unwrap()) };
         let client = client(vec![endpoint.clone()], 700);
         let (probe, ()) = tokio::join!(client.probe(&endpoint), stop);
-        assert!(matches!(probe.connected, Some(Err(_))), "{probe:?}");
+        assert_matches!(probe.connected, Some(Err(_)), "{probe:?}");
         assert!(probe.expires.is_none() && probe.answer.is_none(), "{probe:?}");
     }
 }

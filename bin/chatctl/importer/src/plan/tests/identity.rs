@@ -1,5 +1,7 @@
 //! A later Mattermost export continues the right accounts and conversations, although it has only names.
 
+use std::assert_matches;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -89,7 +91,7 @@ impl Team {
         let mut export = export.clone();
         let mut plan = Plan::new(&mut export, &mapping(map).unwrap(), OPTIONS).unwrap();
         let error = self.continue_with(&mut plan, &export).unwrap_err();
-        assert!(matches!(error, ImportError::Ambiguous { .. }), "{error}");
+        assert_matches!(error, ImportError::Ambiguous { .. });
         error.to_string()
     }
 

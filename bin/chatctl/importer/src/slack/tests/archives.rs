@@ -1,5 +1,7 @@
 //! Whole exports: their conversations, packings, syntax and limits, and the public fixtures.
 
+use std::assert_matches;
+
 use chat::import::ConversationKind::{Direct, Group, Private, Public};
 use serde_json::{Value, json};
 
@@ -178,7 +180,7 @@ fn files_and_records_are_limited() {
     }
     let record = |bytes: usize| parse_day(format!(r#"[{{"x":"{}"}}]"#, "x".repeat(bytes - 8)));
     assert_eq!(record(RECORD_BYTES_MAX).unwrap().skipped(), [("invalid_record", 1)]);
-    assert!(matches!(record(RECORD_BYTES_MAX + 1), Err(ImportError::TooLarge { .. })));
+    assert_matches!(record(RECORD_BYTES_MAX + 1), Err(ImportError::TooLarge { .. }));
 }
 
 #[test]
@@ -199,9 +201,7 @@ fn users_and_conversations_are_limited() {
     ];
     for entries in [&users[..], &conversations] {
         let error = parse(&mut Source::from_entries(entries.iter().cloned()).unwrap()).unwrap_err();
-        assert!(
-            matches!(&error, ImportError::TooMany { path, .. } if path.starts_with("dms.json"))
-        );
+        assert_matches!(&error, ImportError::TooMany { path, .. } if path.starts_with("dms.json"));
     }
 }
 

@@ -235,6 +235,8 @@ fn reply(body: &[u8], is_json: bool) -> Result<Value, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::TcpListener,
@@ -299,15 +301,15 @@ mod tests {
         let response = "HTTP/1.0 500 x\r\nX-Slack-No-Retry: 1\r\n\r\n";
         let (outcome, request) = exchange("events_api", retry, Some(response)).await;
         assert!(request.contains("X-Slack-Retry-Num: 2\r\nX-Slack-Retry-Reason: http_error\r\n"));
-        assert!(matches!(outcome, Outcome::Response { forbids_retry: true, .. }), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Response { forbids_retry: true, .. });
     }
 
     #[tokio::test]
     async fn failures_are_told_apart() {
         let (hanging, _) = exchange("events_api", None, None).await;
-        assert!(matches!(hanging, Outcome::Timeout), "{hanging:?}");
+        assert_matches!(hanging, Outcome::Timeout);
         let (closed, _) = exchange("events_api", None, Some("")).await;
-        assert!(matches!(closed, Outcome::Broken(_)), "{closed:?}");
+        assert_matches!(closed, Outcome::Broken(_));
         let large = format!("HTTP/1.0 200 OK\r\n\r\n{}", " ".repeat(REPLY_BYTES_MAX + 1));
         for (response, problem) in [
             ("HTTP/1.0 307 x\r\nLocation: /other\r\n\r\n", "redirects are not followed"),

@@ -1,6 +1,6 @@
 //! The chat as its user sees it, without a terminal or a cluster.
 
-use std::ops::RangeInclusive;
+use std::{assert_matches, ops::RangeInclusive};
 
 use chat::limits::FOLLOWS_MAX;
 use serde_json::{Value, from_value, json};
@@ -250,9 +250,7 @@ fn refused_text_is_never_lost() {
     chat.press("\x1b[200~a\rb\r\x1b[201~");
     assert_eq!(chat.prompt(), "#ops (2 lines)> a↵b↵");
     chat.press("\rnext\r");
-    assert!(
-        matches!(chat.start().unwrap().action, LineAction::Send { text, .. } if text == "a\nb")
-    );
+    assert_matches!(chat.start().unwrap().action, LineAction::Send { text, .. } if text == "a\nb");
     chat.finish(Err(refused(409, "channel_archived")));
     assert_eq!(chat.lines()[1], "-- not sent (Up recalls it): a\nb\n");
     chat.press("\x1b[A");

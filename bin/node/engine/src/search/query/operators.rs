@@ -25,7 +25,6 @@ pub(super) fn terms(mut text: &str) -> Result<Vec<Term<'_>>, QueryError> {
             terms.push((operand.ok_or_else(|| misused("NOT"))?.0, true));
         } else if is_between && term == AND {
             (rest.peek() != Some(&OR) && terms.last() != Some(&OR))
-                .then_some(())
                 .ok_or_else(|| misused("AND"))?;
         } else {
             terms.push(term);

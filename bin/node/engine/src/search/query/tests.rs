@@ -1,5 +1,7 @@
 //! Tests of the query syntax and of matching.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -275,7 +277,7 @@ fn excluded_filters_are_obeyed_and_misused_operators_refused() {
         "a NOT (b c)",
         "a (from:al)",
     ] {
-        assert!(matches!(parse(query), Err(QueryError::Operator(_))), "{query}");
+        assert_matches!(parse(query), Err(QueryError::Operator(_)), "{query}");
     }
 }
 

@@ -323,7 +323,7 @@ fn check_step(step: &Step) -> Result<(), ServiceError> {
             if message.files.len() > limits::FILES_PER_MESSAGE_MAX {
                 return Err(Rejection::TooManyFiles.into());
             }
-            cards::are_valid(&message.cards, &message.text).then_some(()).ok_or_else(|| {
+            cards::are_valid(&message.cards, &message.text).ok_or_else(|| {
                 invalid_step("there are too many cards or fields, or one points outside the text")
             })
         }

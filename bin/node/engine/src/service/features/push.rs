@@ -247,9 +247,7 @@ impl RequestContext {
     }
 
     fn require_push(&self) -> Result<(), Rejection> {
-        self.read_untracked(|state| state.settings().push)
-            .then_some(())
-            .ok_or(Rejection::PushDisabled)
+        self.read_untracked(|state| state.settings().push).ok_or(Rejection::PushDisabled)
     }
 
     fn subscriptions(

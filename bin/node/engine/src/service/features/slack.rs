@@ -42,7 +42,7 @@ impl RequestContext {
     /// It is a person.
     pub fn require_bot(&self, caller: Caller) -> Result<(), ServiceError> {
         let is_bot = self.read_untracked(|state| state.is_bot(caller.account));
-        Ok(is_bot.then_some(()).ok_or(Rejection::NotAllowed)?)
+        Ok(is_bot.ok_or(Rejection::NotAllowed)?)
     }
 
     /// Returns an account, which may be deleted.

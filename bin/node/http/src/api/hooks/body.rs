@@ -1,7 +1,5 @@
 //! Unwraps a webhook's body from a multipart form, and decodes its declared character set.
 
-use std::convert::Infallible;
-
 use encoding_rs::Encoding;
 use futures_util::stream;
 use mime::Mime;
@@ -13,8 +11,7 @@ pub(super) async fn decode(content_type: &str, body: Vec<u8>) -> Option<Vec<u8>>
     // Senders also mislabel plain JSON.
     let boundary = kind.get_param(mime::BOUNDARY).filter(|_| !body.starts_with(b"{"));
     let Some(boundary) = boundary else { return to_utf8(&kind, body) };
-    let mut form =
-        multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body)]), boundary.as_str());
+    let mut form = multer::Multipart::new(stream::iter([Ok::<_, !>(body)]), boundary.as_str());
     loop {
         let part = form.next_field().await.ok()??;
         if part.name() == Some("payload") {

@@ -1,5 +1,7 @@
 //! Rounds and restores with unreadable objects, outages, retention locks and copied buckets.
 
+use std::assert_matches;
+
 use super::{KEEP, KEY, Leader, Log, Memory, with_backups};
 use crate::{
     Backup, Catalog, Error, Id, IndexName, Kind, RecoveryKey, Round, SeriesKey,
@@ -52,10 +54,10 @@ fn an_outage_of_reads_is_never_taken_for_damage() {
 
         store.outage_reads.set(reads);
         let read = index.read_object(&store, &KEY.0, &index.pieces[0].object);
-        assert!(matches!((reads, read), (1, Ok(_)) | (2.., Err(Error::Denied(_)))));
+        assert_matches!((reads, read), (1, Ok(_)) | (2.., Err(Error::Denied(_))));
     }
     start.spoil("/");
-    assert!(matches!(Catalog::read(&start, &KEY.1, false), Err(Error::Denied("read"))));
+    assert_matches!(Catalog::read(&start, &KEY.1, false), Err(Error::Denied("read")));
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn backups_and_restores_continue_past_an_unreadable_index() {
     store.spoil(log.newest.unwrap());
     assert!(store.catalog().table().contains("2  its index is unreadable: "));
     assert_eq!(store.words(), ["a"]);
-    assert!(matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::Damaged(_))));
+    assert_matches!(leader.run(&store, &mut log, "c", Kind::Complete), Err(Error::Damaged(_)));
     leader.back_up(&store, &mut log, "d");
     assert_eq!((store.words(), store.count("/index/")), (["d", "c"].map(str::to_owned).into(), 2));
 }
@@ -85,10 +87,7 @@ fn archived_backups_stay_and_are_no_conflict_when_they_return() {
     let (store, mut log, mut leader) = with_backups(&["x", "y", "a", "b"]);
     for word in ["c", "d", "e"] {
         store.unreadable.replace(store.objects.borrow().keys().cloned().collect());
-        assert!(matches!(
-            leader.run(&store, &mut log, word, Kind::Complete),
-            Err(Error::Damaged(_))
-        ));
+        assert_matches!(leader.run(&store, &mut log, word, Kind::Complete), Err(Error::Damaged(_)));
     }
     store.unreadable.take();
     assert_eq!(store.words(), ["e", "d", "c", "b", "a"]);

@@ -98,7 +98,7 @@ impl Service {
 
     /// Sends a signal to the nodes that may need it, including this one.
     pub(crate) fn signal(&self, signal: Signal) {
-        let packet = postcard::to_extend(&signal, vec![MARKER]).unwrap_or_default();
+        let packet = postcard::serialize_with_flavor(&signal, vec![MARKER]).unwrap_or_default();
         if !self.handle_signal(signal)
             && let Some(peers) = self.shared.relay.peers.get()
         {

@@ -90,7 +90,7 @@ pub fn is_ticket(text: &str, key: &SealKey) -> bool {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("a ticket has only types that postcard supports")
+    postcard::to_vec(value).expect("a ticket has only types that postcard supports")
 }
 
 #[cfg(test)]

@@ -98,8 +98,8 @@ impl Subscription {
             let delivery = self.read_state(|state| {
                 is_visible(state, reader, digest.topic).then_some(())?;
                 let version = DigestVersion { number: digest.number, applied: state.applied() };
-                let version = Some(version)
-                    .filter(|_| !(self.caller.is_guest && digest.topic == Topic::People));
+                let is_hidden = self.caller.is_guest && digest.topic == Topic::People;
+                let version = (!is_hidden).then_some(version);
                 version.and_then(&cached).map(DigestDelivery::Cached).or_else(|| {
                     let view = view(state, reader, &digest)?;
                     Some(DigestDelivery::View { view, settled: digest.settled, version })

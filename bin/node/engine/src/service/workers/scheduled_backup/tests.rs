@@ -1,6 +1,6 @@
 //! Tests of the schedule, rotation, and attempts that fail halfway.
 
-use std::{cell::Cell, fs, os::unix::fs::PermissionsExt as _};
+use std::{assert_matches, cell::Cell, fs, os::unix::fs::PermissionsExt as _};
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -109,15 +109,15 @@ fn a_failed_attempt_leaves_no_file_and_deletes_none() {
     let mut corrupt = valid.clone();
     *corrupt.last_mut().unwrap() ^= 1;
     let error = store(&directory, 2, &corrupt, &|| false).unwrap_err();
-    assert!(matches!(error, ScheduledError::File(FileError::Damaged { .. })), "{error:?}");
+    assert_matches!(error, ScheduledError::File(FileError::Damaged { .. }));
 
     let has_begun = Cell::new(false);
     let error = store(&directory, 2, &valid, &|| has_begun.replace(true)).unwrap_err();
-    assert!(matches!(error, ScheduledError::Interrupted), "{error:?}");
+    assert_matches!(error, ScheduledError::Interrupted);
 
     let directory = Directory { floor_bytes: u64::MAX, ..directory };
     let error = store(&directory, 2, &valid, &|| false).unwrap_err();
-    assert!(matches!(error, ScheduledError::NoSpace { .. }), "{error:?}");
+    assert_matches!(error, ScheduledError::NoSpace { .. });
     assert_eq!(names(&directory), before);
 }
 

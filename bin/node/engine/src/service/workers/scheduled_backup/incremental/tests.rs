@@ -1,6 +1,6 @@
 //! Tests of restore points on a real log and directory: their cost, erasure, interruptions and damage.
 
-use std::{cell::Cell, collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{assert_matches, cell::Cell, collections::BTreeSet, path::PathBuf, time::Duration};
 
 use chat::{AccountId, Action, Body, Command, MessageId, RequestId, SessionId, State, Target};
 use tempfile::TempDir;
@@ -219,7 +219,7 @@ fn an_attempt_that_stops_at_any_step_leaves_earlier_restore_points_whole() {
 
     let directory = Directory { floor_bytes: u64::MAX, ..directory };
     let error = team.try_back_up(&directory, &|| false).unwrap_err();
-    assert!(matches!(error, ScheduledError::NoSpace { .. }), "{error:?}");
+    assert_matches!(error, ScheduledError::NoSpace { .. });
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn a_copied_restore_point_keeps_its_pieces_and_other_nodes_keep_theirs() {
     fs::write(&kept, b"HFRPOINT\x02\0\0\0").unwrap();
     let inventory = Inventory::take(&directory, None, &|| false).unwrap();
     let error = inventory.clean(&directory, &|| false).unwrap_err();
-    assert!(matches!(error, ScheduledError::UnreadablePoint(_)), "{error:?}");
+    assert_matches!(error, ScheduledError::UnreadablePoint(_));
     assert!(piece_with(&directory, "kept").is_some());
 
     fs::remove_file(&kept).unwrap();
