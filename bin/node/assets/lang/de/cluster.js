@@ -105,6 +105,7 @@ export const CLUSTER = {
   'finding.node_waiting': 'Knoten {id} läuft, gehört aber nicht zum Cluster.',
   'finding.two_nodes': 'Der Cluster braucht einen dritten Knoten.',
   'finding.node_too_old': 'Die Version auf Knoten {id} ist zu alt. Aktualisiere sie.',
+  'finding.level_too_low': 'Es kann nichts geschrieben werden, bis jeder Knoten aktualisiert ist und läuft oder entfernt wurde.',
   'finding.level_held': 'Neue Funktionen werden zurückgehalten.',
   'finding.address_changed': 'Eine Adresse in der node.toml von Knoten {id} weicht von der gespeicherten ab.',
   'finding.history_forked': 'Knoten {id} hat eine abweichende Historie, und ein Neustart hilft nicht.',

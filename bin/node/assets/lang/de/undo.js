@@ -38,7 +38,6 @@ export const UNDO = {
   'error.no_such_pending_action': 'Das ist bereits wirksam oder wurde schon rückgängig gemacht.',
   'error.too_many_deleted_channels': 'Zu viele gelöschte Kanäle lassen sich noch wiederherstellen. Archiviere diesen vorerst.',
   'error.channel_abandoned': 'Kein früheres Mitglied dieses Kanals ist noch aktiv.',
-  'error.undo_needs_upgrade': 'Eine Person, die diesen Kanal moderiert hat, ist jetzt Gast. Schließe zuerst das Upgrade ab, oder mache sie bis zur Wiederherstellung zum Mitglied.',
   'error.disk_not_full': 'Die Frist kann nur vorzeitig enden, solange der Speicherplatz für Uploads nicht reicht.',
   'undo.where': 'Öffne dazu „Aktivität“.',
 };

@@ -105,6 +105,7 @@ export const CLUSTER = {
   'finding.node_waiting': 'Node {id} is running, but is not a member.',
   'finding.two_nodes': 'The cluster needs a third node.',
   'finding.node_too_old': 'Node {id} runs a version that is too old. Upgrade it.',
+  'finding.level_too_low': 'Nothing can be written until every node is upgraded and running, or removed.',
   'finding.level_held': 'New features are held back.',
   'finding.address_changed': 'An address in the node.toml of node {id} is not the stored one.',
   'finding.history_forked': 'Node {id} has a forked history, and restarting it does not help.',

@@ -38,7 +38,6 @@ export const UNDO = {
   'error.no_such_pending_action': 'This has already taken effect or been undone.',
   'error.too_many_deleted_channels': 'Too many deleted channels can still be restored. Archive this one for now.',
   'error.channel_abandoned': 'None of this channel’s former members is active.',
-  'error.undo_needs_upgrade': 'A former moderator of this channel is now a guest. Finish the upgrade first, or make that guest a member until the channel is restored.',
   'error.disk_not_full': '{said}',
   'undo.where': 'To undo it, open Activity.',
 };
