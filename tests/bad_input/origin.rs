@@ -53,7 +53,7 @@ async fn foreign_host_is_rejected() {
             " ",
         ];
         for host in hosts {
-            for path in ["/", "/assets/main.js", "/v1/me", "/healthz", "/v1/nowhere"] {
+            for path in ["/", "/assets/icon.svg", "/v1/me", "/healthz", "/v1/nowhere"] {
                 let bearer = format!("Bearer {}", target.alice);
                 let headers = [("Host", host), ("Authorization", bearer.as_str())];
                 let response = target.call("GET", path, &headers, None).await;

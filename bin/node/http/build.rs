@@ -1,7 +1,8 @@
 //! Bundles the web client: inlines its modules and stylesheets into `index.html`, so that a browser loads one build
 //! in one response, whichever node serves it. The part that is the same for all clusters is compressed here.
 //!
-//! `style.css` comes first, then the files in `styles/` by name. All files are also listed for `/assets/`.
+//! `style.css` comes first, then the files in `styles/` by name. The files that the page loads by URL are
+//! listed for `/assets/`.
 //!
 //! Each module becomes a function that returns its exports, in dependency order. Only the import and export forms
 //! that the web client uses are supported; any other is reported with its line number. Comments that start a line are
@@ -117,13 +118,13 @@ fn list(root: &Path, prefix: &str) -> Result<Vec<String>> {
     Ok(files)
 }
 
-/// Returns a Rust expression with the path, content type and content of every file except `index.html`.
+/// Returns a Rust expression with the path, content type and content of every file that is not part of the page
+/// or of the service worker.
 fn asset_table(files: &[String]) -> Result<String> {
     let mut rows = Vec::new();
-    for name in files.iter().filter(|name| *name != "index.html") {
+    for name in files.iter().filter(|name| !name.starts_with("lang/")) {
         let kind = match name.rsplit('.').next() {
-            Some("css") => "text/css; charset=utf-8",
-            Some("js") => "text/javascript; charset=utf-8",
+            Some("css" | "html" | "js") => continue,
             Some("json") => "application/json",
             Some("png") => "image/png",
             Some("svg") => "image/svg+xml",

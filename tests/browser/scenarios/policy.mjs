@@ -59,7 +59,7 @@ async function attempts() {
       return document.baseURI.includes("evil") ? "moved" : "not moved";
     }),
     elsewhere: await outcome(() => fetch("https://evil.example/").then(() => "asked")),
-    worker: await outcome(() => navigator.serviceWorker.register("/assets/main.js").then(() => "registered")),
+    worker: await outcome(() => navigator.serviceWorker.register("/service-worker.js").then(() => "registered")),
     policy: await outcome(() => trustedTypes.createPolicy("default", {}).name),
     samePolicy: await outcome(() => trustedTypes.createPolicy("service-worker", {}).name),
     token: document.cookie === "" ? "no cookie to be seen" : document.cookie,

@@ -39,8 +39,7 @@ const PAGE: &str = "{{page}}";
 /// Number of hash bytes in an entity tag or build id.
 const TAG_BYTES: usize = 16;
 
-/// Path under `/assets/`, content type and content. Web clients that predate bundling still request individual
-/// modules.
+/// Path under `/assets/`, content type and content. Modules and stylesheets are served only as part of `/`.
 pub(crate) const ASSETS: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
 const SERVICE_WORKER: &str = include_str!("../../assets/service-worker.js");

@@ -17,9 +17,11 @@ use super::{
 /// The test node's client URL in the cluster configuration.
 const KNOWN: &str = "http://127.0.0.1:7411";
 
-#[test]
-fn every_web_client_file_is_embedded() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../assets");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../assets");
+
+/// Returns the paths of the web client's files, relative to [`DIRECTORY`].
+fn source_files() -> Vec<String> {
+    let root = Path::new(DIRECTORY).to_owned();
     let mut directories = vec![root.clone()];
     let mut files = Vec::new();
     while let Some(directory) = directories.pop() {
@@ -27,11 +29,20 @@ fn every_web_client_file_is_embedded() {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 directories.push(path);
-            } else if !path.ends_with("index.html") {
+            } else {
                 files.push(path.strip_prefix(&root).unwrap().to_str().unwrap().to_owned());
             }
         }
     }
+    files
+}
+
+#[test]
+fn every_file_that_is_not_inlined_is_embedded() {
+    let mut files = source_files();
+    files.retain(|name| {
+        ![".css", ".html", ".js", "worker.json"].iter().any(|end| name.ends_with(end))
+    });
     let mut embedded: Vec<&str> = ASSETS.iter().map(|(name, ..)| *name).collect();
     files.sort();
     embedded.sort_unstable();
@@ -87,12 +98,13 @@ async fn web_client_is_one_compressed_response() {
     // The bundler drops optional spaces.
     let compact = page.replace(' ', "");
     let is_module = |name: &str| name.ends_with(".js") && name != "service-worker.js";
-    for (name, kind, content) in ASSETS.iter().filter(|(name, ..)| is_module(name)) {
+    for name in source_files().into_iter().filter(|name| is_module(name)) {
+        let content = fs::read_to_string(Path::new(DIRECTORY).join(&name)).unwrap();
         let is_code = |line: &&str| line.len() > 20 && !line.trim_start().starts_with(['/', '*']);
-        let last = str::from_utf8(content).unwrap().lines().rfind(is_code).unwrap();
+        let last = content.lines().rfind(is_code).unwrap();
         assert!(
             compact.contains(&last.trim_start().trim_start_matches("export ").replace(' ', "")),
-            "{name} ({kind}) is not in the bundle"
+            "{name} is not in the bundle"
         );
     }
     let loads = |line: &&str| line.starts_with("import ") || line.starts_with("export ");
@@ -190,12 +202,14 @@ async fn asset_paths_cannot_escape_the_asset_table() {
     let paths = [
         "/assets/",
         "/assets/index.html",
+        "/assets/main.js",
+        "/assets/style.css",
         "/assets/..%2fnode.toml",
         "/assets/..%2f..%2f..%2fetc%2fpasswd",
         "/assets/%2fetc%2fpasswd",
-        "/assets/style.css%00",
-        "/assets/./style.css%2f..",
-        "/assets/STYLE.CSS",
+        "/assets/icon.svg%00",
+        "/assets/./icon.svg%2f..",
+        "/assets/ICON.SVG",
     ];
     for path in paths {
         let response = TestResponse::of(node.request(Method::GET, path)).await;
