@@ -1,7 +1,6 @@
 // The read state of the Activity view, and the channels that others have added the user to.
 
 import { followedByEvents } from './known_index.js';
-import { hasNoticesLevel } from './levels.js';
 
 /** Preferences with a log index. The nodes use the first one to count mentions. */
 const MENTIONS_READ = 'activity-read';
@@ -19,9 +18,9 @@ export class Activity {
     this.loaded = Promise.resolve();
   }
 
-  /** Loads the additions once the cluster is known to support them. */
+  /** Loads the additions, once per session. */
   start() {
-    if (this.isStarted || !hasNoticesLevel(this.app)) return;
+    if (this.isStarted) return;
     this.isStarted = true;
     this.reload();
   }

@@ -79,8 +79,6 @@ export class Api {
     this.renewing = null;
     /** Set while the page shows a snapshot: requests wait for the session that it is resuming. @type {{promise: Promise<void>, resolve: () => void} | null} */
     this.awaited = null;
-    /** Whether messages are requested with their formatting. */
-    this.is_rich = false;
     /** Returns the socket to use for requests to a node, if any. @type {import('./socket.js').Live['requestsTo']} */
     this.socketTo = () => null;
     /** Called when the session has ended. */
@@ -88,7 +86,7 @@ export class Api {
   }
 
   get(path, how = {}) {
-    return this.call('GET', this.is_rich ? withRichFormat(path) : path, undefined, how);
+    return this.call('GET', withRichFormat(path), undefined, how);
   }
 
   post(path, body) {

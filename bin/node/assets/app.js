@@ -23,7 +23,6 @@ import { Highlights } from './highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
 import { readMarker } from './known_index.js';
-import { hasFollowLevel } from './levels.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
 import { MessagePreviews } from './message_links.js';
@@ -88,7 +87,6 @@ export class App {
     this.ids = new Ids(this.clock);
     this.nodes = new Nodes(own, nodes);
     this.api = new Api(this.nodes, this.clock, this.ids);
-    this.api.is_rich = true;
     this.api.onEnded = (refusal) => this.ended(refusal);
     this.store = new Store();
     this.attention = new Attention(this);
@@ -106,7 +104,6 @@ export class App {
     this.live = new Live(this.nodes, {
       token: () => this.api.token,
       cursor: () => this.store.cursor,
-      isRich: () => this.api.is_rich,
       onFrame: (frame) => this.frame(frame),
       onState: (state) => this.connection(state),
       onBack: () => (this.back_ms = this.clock.now()),
@@ -213,6 +210,11 @@ export class App {
   }
 
   // ---- session -------------------------------------------------------------------------------
+
+  /** Whether the main screen has a session. It has none while it shows a snapshot. */
+  get has_session() {
+    return this.screen === 'main' && this.snapshots.shown === null;
+  }
 
   async start() {
     this.follow();
@@ -463,20 +465,7 @@ export class App {
     return known ? reason(known) : '';
   }
 
-  /** During a rolling upgrade, older nodes would refuse requests for formatted messages and collapsed threads. */
-  chooseFormat() {
-    const { cluster } = this.pulse;
-    const is_rich = !cluster || hasFollowLevel(this);
-    if (is_rich === this.api.is_rich) return;
-    this.api.is_rich = is_rich;
-    if (!is_rich) return this.histories.reopen();
-    this.store.missed();
-    this.live.renew();
-  }
-
   pictured() {
-    this.chooseFormat();
-    this.store.is_told = this.talk.can('mentions');
     if (this.screen === 'main') this.team.meet();
     const { label } = this.route;
     if (label && this.pulse.state === 'waiting') this.histories.openBehind(label);

@@ -4,7 +4,6 @@
 import { keyOf } from './account_key.js';
 import { ApiError, isPassing, pause } from './api.js';
 import { checkNewPassword } from './common_passwords.js';
-import { hasSignInLevel } from './levels.js';
 import { redirect, takeCallback } from './sso_redirect.js';
 
 /** Covers the node's requests to the provider, and an election. */
@@ -84,7 +83,7 @@ export class Auth {
   /** Loads the user's own sign-in methods. */
   async loadSecurity() {
     const { app } = this;
-    if (!hasSignInLevel(app) && app.screen !== 'enroll') return;
+    if (!app.has_session && app.screen !== 'enroll') return;
     try {
       [this.security] = await Promise.all([app.api.get('/v1/me/security'), this.setup ?? this.loadSetup()]);
       app.tell();

@@ -43,7 +43,7 @@ export class ChannelNotices {
       entry.items = (await this.app.api.get(`/v1/channels/${encodeURIComponent(label.slice(1))}/notices`, how)).items;
       if (this.app.store.conversations.get(label)?.is_loaded) this.app.tell();
     } catch {
-      // Older nodes lack the route, and the conversation works without notices.
+      // The conversation works without notices.
       entry.isCurrent = false;
     }
   }

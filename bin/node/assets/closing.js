@@ -2,7 +2,6 @@
 
 import { isDirect } from './conversation.js';
 import { address } from './histories.js';
-import { hasLevel17 } from './levels.js';
 import { markRead } from './unread.js';
 
 /** @typedef {import('./app.js').App} App */
@@ -10,7 +9,7 @@ import { markRead } from './unread.js';
 
 /** @param {App} app @param {Conversation} conversation */
 export function mayClose(app, conversation) {
-  return hasLevel17(app) && isDirect(conversation) && conversation.is_member && !conversation.is_closed;
+  return app.has_session && isDirect(conversation) && conversation.is_member && !conversation.is_closed;
 }
 
 /** Whether lists leave it out. Unread messages keep it listed, because badges count them. @param {App} app @param {Conversation} conversation */

@@ -5,18 +5,6 @@ import { t } from './words.js';
 
 /** @typedef {import('./app.js').App} App */
 
-/** The feature level from which channels can be deleted. */
-const DELETION_LEVEL = 7;
-
-/**
- * Whether every node supports channel deletion.
- * @param {App} app
- * @returns {boolean}
- */
-export function supportsDeletion(app) {
-  return (app.pulse.cluster?.level ?? 0) >= DELETION_LEVEL;
-}
-
 /**
  * Whether the signed-in user may delete the channel.
  * @param {App} app
@@ -24,7 +12,7 @@ export function supportsDeletion(app) {
  * @returns {boolean}
  */
 export function mayDelete(app, label) {
-  return supportsDeletion(app) && app.team.role === 'owner' && app.channels.has(label);
+  return app.has_session && app.team.role === 'owner' && app.channels.has(label);
 }
 
 /**
@@ -35,7 +23,7 @@ export function mayDelete(app, label) {
  */
 export function leavingDeletes(app, label) {
   const channel = app.channels.get(label);
-  return supportsDeletion(app) && channel?.private === true && channel.members === 1;
+  return channel?.private === true && channel.members === 1;
 }
 
 /**

@@ -5,7 +5,7 @@ const STREAMED_BYTES_MIN = 8 << 20;
 
 /**
  * Returns a URL from which the browser can stream a large file for a few minutes. Returns null for a small file, and if
- * the node issues no tickets because it is older or has no seal key.
+ * the node issues no tickets because it has no seal key.
  * @param {import('./api.js').Api} api
  * @param {{id: string, bytes: number}} file
  * @param {number} [bytesMin] the size below which a file counts as small
@@ -18,7 +18,7 @@ export async function streamUrl(api, { id, bytes }, bytesMin = STREAMED_BYTES_MI
     return new URL(api.nodes.current + url, location.href).href;
   } catch (error) {
     const { code = '' } = /** @type {{code?: string}} */ (error);
-    if (code === 'not_found' || code === 'no_seal_key') return null;
+    if (code === 'no_seal_key') return null;
     throw error;
   }
 }

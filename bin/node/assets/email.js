@@ -1,7 +1,6 @@
 // The user's e-mail address, and the preferences that the nodes need to write mails: language and time zone.
 
 import { nextClockChange, utcOffset } from './clock_change.js';
-import { hasGuestLevel } from './levels.js';
 import { language } from './words.js';
 
 /** The response of `GET /v1/me/email`. @typedef {{email?: string, directory_email?: string, unconfirmed?: string, invited?: boolean, notifications?: boolean}} Status */
@@ -18,7 +17,7 @@ export class Email {
 
   /** Whether the node has a relay. */
   get isAvailable() {
-    return this.app.auth.setup?.email === true && hasGuestLevel(this.app);
+    return this.app.auth.setup?.email === true;
   }
 
   /** @param {boolean} [isQuiet] whether to ignore a failure */
@@ -57,7 +56,7 @@ export class Email {
   async savePreferences() {
     const { app } = this;
     const { auth, kept } = app;
-    if (!kept.is_there || !hasGuestLevel(app)) return;
+    if (!kept.is_there) return;
     if (!auth.setup) await auth.loadSetup();
     if (app.kept !== kept || !this.isAvailable) return;
     const wanted = [{ key: 'language', value: language() }, { key: 'utc-offset', value: String(utcOffset()) }, nextClockChange(app.clock.now())];

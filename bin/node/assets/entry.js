@@ -1,9 +1,7 @@
 // What happens right after signing in: links are redeemed, interrupted work resumes, and a conversation opens.
 
 import { keyOf } from './account_key.js';
-import { hasFollowLevel } from './levels.js';
 import { path } from './route.js';
-import { t } from './words.js';
 
 const LAST_CONVERSATION = 'holdfast-conversation';
 
@@ -103,7 +101,6 @@ export class Entry {
    */
   async redeem({ kind, token }) {
     const { app } = this;
-    if (app.pulse.cluster && !hasFollowLevel(app)) return app.toast(t('ticket.already', { name: app.store.me?.name }));
     try {
       const { role, channels = [] } = await app.api.post('/v1/me/invites', { token });
       app.guests.learnRole({ name: app.store.me?.name, role });

@@ -26,14 +26,12 @@ export function pinned(message, ids) {
 }
 
 /**
- * Whether a root already counts a reply. It counts those up to `last_reply_seq`. During a rolling upgrade, an older
- * node sends only the time of the last reply.
+ * Whether a root already counts a reply. It counts those up to `last_reply_seq`.
  * @param {any} root
  * @param {any} reply
  */
 export function isCounted(root, reply) {
-  if (root.last_reply_seq !== undefined) return reply.seq <= root.last_reply_seq;
-  return root.last_reply !== undefined && reply.time <= root.last_reply;
+  return root.last_reply_seq !== undefined && reply.seq <= root.last_reply_seq;
 }
 
 /** So many more answers stand under it. @param {any} message @param {number} by @param {any} [reply] the new one */

@@ -23,14 +23,9 @@ export class Faces {
     this.is_asked = false;
   }
 
-  /** Do the nodes know any? */
-  get can() {
-    return this.app.files.can;
-  }
-
-  /** Learns of all emoji, as soon as the nodes know any: once for a session. */
+  /** Learns of all emoji: once for a session. */
   async meet() {
-    if (this.is_asked || !this.can) return;
+    if (this.is_asked) return;
     this.is_asked = true;
     try {
       const { items } = await this.app.get('/v1/emoji');

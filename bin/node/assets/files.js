@@ -13,8 +13,6 @@ import { withoutLocation } from './location.js';
 import { StoredUploads } from './outbox/stored_uploads.js';
 import { look } from './picture.js';
 
-/** Nodes of this feature level take files. */
-const LEVEL = 6;
 /** Of one message. */
 export const FILES_MAX = 10;
 /** As much as four entries of the log hold, and so at each doubling and halving. */
@@ -62,11 +60,6 @@ export class Files {
     this.chunk_bytes_max = PIECE_BYTES_MAX;
     /** Small pictures by their paths, those shown last at the end. @type {Map<string, Promise<string>>} */
     this.held = new Map();
-  }
-
-  /** Do the nodes take files? */
-  get can() {
-    return (this.app.pulse.cluster?.level ?? 0) >= LEVEL || this.app.snapshots.shown !== null;
   }
 
   /** What is to go out with the next message. @param {string} draft */

@@ -18,25 +18,11 @@ const SEVERITIES = ['notice', 'warning', 'serious'];
 
 /**
  * Returns the findings, the most urgent first.
- * @param {any} cluster the cluster status
+ * @param {{findings: Finding[]}} cluster the cluster status
  * @returns {Finding[]}
  */
 function findings(cluster) {
-  const all = [...(cluster.findings ?? ofOlderNode(cluster))];
-  return all.sort((a, b) => SEVERITIES.indexOf(b.severity) - SEVERITIES.indexOf(a.severity));
-}
-
-/**
- * During an upgrade, the page may fail over to a node before 0.7.0, which sends no findings.
- * @param {{nodes: any[], forks?: {node: number}[]}} cluster
- * @returns {Finding[]}
- */
-function ofOlderNode({ nodes, forks = [] }) {
-  return nodes.flatMap(({ id, reachable, checkpoint_failure }) => {
-    const absence = forks.some(({ node }) => node === id) ? 'history_forked' : !reachable && 'node_down';
-    const code = checkpoint_failure ? 'checkpoint_failing' : absence;
-    return code ? [{ code, severity: 'serious', node: id, command: 'chatctl doctor' }] : [];
-  });
+  return cluster.findings.toSorted((a, b) => SEVERITIES.indexOf(b.severity) - SEVERITIES.indexOf(a.severity));
 }
 
 /**
@@ -60,7 +46,7 @@ export function headline(cluster) {
 
 /**
  * Lists the findings, and the progress of each learner.
- * @param {{nodes: any[]}} cluster the cluster status
+ * @param {{nodes: any[], findings: Finding[]}} cluster the cluster status
  * @returns {Remark[]}
  */
 export function remarks(cluster) {

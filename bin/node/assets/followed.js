@@ -4,7 +4,6 @@
 // user's threads, so a reply in a large channel causes no request from its other members.
 
 import { isDirect } from './conversation.js';
-import { hasFollowLevel } from './levels.js';
 import { Marks } from './marks.js';
 import { loadPages } from './pagination.js';
 
@@ -42,9 +41,9 @@ export class Followed {
     this.marks = new Marks((id, upto) => app.api.post(`/v1/threads/${id}/read`, { upto }), () => {});
   }
 
-  /** Loads the list once the cluster is known to support it. */
+  /** Loads the list, once per session. */
   start() {
-    if (this.isStarted || !hasFollowLevel(this.app)) return;
+    if (this.isStarted) return;
     this.isStarted = true;
     this.reload();
   }

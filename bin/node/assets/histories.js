@@ -84,14 +84,6 @@ export class Histories {
     return this.once(`open ${thread}`, () => this.load(thread, thread.unread > PAGE - BEFORE_NEW ? unread(thread) : '', 'fresh'));
   }
 
-  /** Opens the conversation again, in case an older node has refused the first request. */
-  async reopen() {
-    const { label } = this.app.route;
-    if (!label) return;
-    await this.loading.get(`open ${label}`);
-    this.open(label);
-  }
-
   /** Loads a message with what is around it, if it is not there. @param {Source} source @param {number} seq */
   openAt(source, seq) {
     return this.once(`at ${source}`, async () => {
@@ -190,7 +182,7 @@ export class Histories {
   ask(source, query, limit = PAGE) {
     const { api, store: { cache } } = this.app;
     const { generation } = cache;
-    const [label, filter] = typeof source === 'string' ? [source, api.is_rich ? '&collapsed=true' : ''] : [source.label, `&thread=${source.seq}`];
+    const [label, filter] = typeof source === 'string' ? [source, '&collapsed=true'] : [source.label, `&thread=${source.seq}`];
     const request = api.get(`${address(label)}/messages?limit=${limit}${query && `&${query}`}${filter}`);
     const asked = cache.loadPage(request).then((page) => ({ ...page, generation }));
     // The caller that awaits the answer gets the error.

@@ -1,7 +1,6 @@
 // What somebody sets for themselves: favourites, and what conversations may call them for. The cluster keeps
 // it, so it is the same on every device, and does not go with a node.
 
-import { hasLevel17 } from './levels.js';
 import { chooseLevel } from './notify_rule.js';
 
 const FAVOURITE = 'favourite';
@@ -107,9 +106,9 @@ export class Kept {
     this.app.tell();
   }
 
-  /** Like `put`, for up to 32 keys: all or none, once every node supports that. @param {string[][]} items keys with their values */
+  /** Like `put`, for up to 32 keys: all or none. @param {string[][]} items keys with their values */
   async putAll(items) {
-    if (items.length < 2 || !hasLevel17(this.app)) {
+    if (items.length < 2) {
       for (const [key, value] of items) await this.put(key, value);
       return;
     }

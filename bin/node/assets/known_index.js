@@ -1,7 +1,5 @@
 // Requests that name the newest log index that the page knows. They spare the cluster a round of consensus.
 
-import { hasScaleLevel } from './levels.js';
-
 /** @typedef {import('./app.js').App} App */
 
 /** @param {App} app */
@@ -15,7 +13,7 @@ function knownIndex(app) {
  * @param {number} upto
  */
 export function readMarker(app, upto) {
-  return hasScaleLevel(app) ? { upto, as_of: knownIndex(app) } : { upto };
+  return { upto, as_of: knownIndex(app) };
 }
 
 /**

@@ -61,7 +61,7 @@ export class Listing {
     this.refreshed_at = performance.now();
     const asked = store.tick();
     // Only the list of direct messages shows last messages. Their Markdown trees would enlarge every first load.
-    const format = app.route.view === 'dms' && app.api.is_rich ? '&format=rich' : '';
+    const format = app.route.view === 'dms' ? '&format=rich' : '';
     try {
       const items = [];
       let after = '';

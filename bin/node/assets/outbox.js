@@ -178,7 +178,6 @@ export class Outbox {
   /** @param {import('./store.js').Outgoing} message */
   transmit(message, to = message.to) {
     const { request_id, text, after, reply_to, files, thread_only } = message;
-    // Older nodes refuse keys that they do not know.
     const optional = { files: files.length > 0 ? files.map(({ id }) => id) : undefined, thread_only: thread_only || undefined };
     message.is_in_flight = this.app.live.send({ type: 'send', request_id, to, text, after_request: after, reply_to, ...optional });
   }

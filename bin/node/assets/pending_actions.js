@@ -1,7 +1,5 @@
 // The deletions and shortened retention periods that can still be undone.
 
-import { hasUndoLevel } from './levels.js';
-
 /** The page holds one page of them. `chatctl admin undo` shows all. */
 const PENDING_MAX = 200;
 /** The preference with the id of the newest one that the user has marked as read. */
@@ -25,7 +23,7 @@ export class PendingActions {
   /** All calls during one request share the next. */
   load() {
     const { app } = this;
-    if (this.isQueued || !hasUndoLevel(app) || app.team.is_guest) return this.loaded;
+    if (this.isQueued || !app.has_session || app.team.is_guest) return this.loaded;
     this.isStarted = this.isQueued = true;
     this.loaded = this.loaded.then(async () => {
       this.isQueued = false;

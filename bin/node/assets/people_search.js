@@ -1,6 +1,5 @@
 // Finds people by username, display name or job title. The node has the same rule in `name_query.rs`.
 
-import { hasFollowLevel } from './levels.js';
 import { classOf, normalize } from './spelling.js';
 
 /** @typedef {{name: string, display_name?: string, job_title?: string, suspended?: boolean}} Person */
@@ -70,7 +69,7 @@ export async function findPeople(app, query, limit) {
     for (const person of items) app.people.learn(person);
     return items;
   };
-  if (query !== '' && !app.people.is_complete && hasFollowLevel(app)) {
+  if (query !== '' && !app.people.is_complete && app.has_session) {
     const page = await load();
     // A page is ordered by username, so job titles may have crowded out names.
     if (page.length === limit && !page.every((person) => matchesName(person, query))) await load('&names_only=true');

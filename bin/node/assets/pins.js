@@ -20,8 +20,8 @@ export class Pins {
    * @param {string} label
    */
   of(label) {
-    const { store, talk, is_connected } = this.app;
-    if (!talk.can('pins') || !store.conversations.get(label)?.is_member) return [];
+    const { store, has_session, is_connected } = this.app;
+    if (!has_session || !store.conversations.get(label)?.is_member) return [];
     if (is_connected && this.lists.get(label)?.generation !== store.cache.generation) this.load(label);
     return this.lists.get(label)?.items?.filter(({ pinned, deleted }) => pinned && !deleted) ?? null;
   }

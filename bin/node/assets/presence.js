@@ -2,7 +2,6 @@
 // only while it is open, so they are sent again after a reconnect.
 
 import { EphemeralMessages } from './ephemeral.js';
-import { hasFollowLevel, hasScaleLevel } from './levels.js';
 
 /** The most users that one socket may watch. */
 export const WATCHED_MAX = 500;
@@ -54,9 +53,9 @@ export class Presence {
     clearTimeout(this.timer);
     this.timer = undefined;
     const { app } = this;
-    if (app.presence !== this || !hasFollowLevel(app)) return;
-    const frames = [{ type: 'viewing', conversation: app.route.label }, { type: 'watch', users: this.watched }, { type: 'idle', idle: this.isIdle }];
-    for (const frame of hasScaleLevel(app) ? [...frames, { type: 'quiet', quiet: true }] : frames) {
+    if (app.presence !== this) return;
+    const frames = [{ type: 'viewing', conversation: app.route.label }, { type: 'watch', users: this.watched }, { type: 'idle', idle: this.isIdle }, { type: 'quiet', quiet: true }];
+    for (const frame of frames) {
       const text = JSON.stringify(frame);
       if (this.sent.get(frame.type) !== text && app.live.send(frame)) this.sent.set(frame.type, text);
     }
@@ -71,7 +70,7 @@ export class Presence {
    */
   typing(conversation, thread) {
     const now = performance.now();
-    if (now - this.typedAt < TYPING_EVERY_MS || !hasFollowLevel(this.app)) return;
+    if (now - this.typedAt < TYPING_EVERY_MS) return;
     if (this.app.live.send({ type: 'typing', conversation, thread })) this.typedAt = now;
   }
 

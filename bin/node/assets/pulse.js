@@ -6,7 +6,6 @@
 
 import { ApiError } from './api.js';
 import { roundTrip } from './round_trip.js';
-import { isServed } from './standing.js';
 
 const PAUSE_MS = 1_500;
 const PAUSE_FAST_MS = 500;
@@ -96,7 +95,7 @@ export class Pulse {
     this.cluster = cluster;
     this.heard_at = performance.now();
     this.nodes.learn(cluster.nodes.map((one) => one.client));
-    if (isServed(cluster)) this.leaderless_since = 0;
+    if (cluster.serves) this.leaderless_since = 0;
     else this.leaderless_since ||= performance.now();
     this.on.onPicture();
   }

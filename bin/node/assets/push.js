@@ -5,7 +5,6 @@
 
 import { ApiError, isPassing, pause } from './api.js';
 import { nextClockChange, utcOffset } from './clock_change.js';
-import { hasSignInLevel } from './levels.js';
 import { language, t } from './words.js';
 import { hasWorker, workerRegistration } from './worker_registration.js';
 
@@ -74,7 +73,7 @@ export class Push {
 
   /** Subscribes, unless the team has push off. The browser must already allow notifications. */
   async turnOn() {
-    if (!this.isSupported || !hasSignInLevel(this.app)) return;
+    if (!this.isSupported || !this.app.has_session) return;
     await this.exclusively(() => this.subscribe(null));
   }
 
@@ -112,7 +111,7 @@ export class Push {
 
   refreshIfNeeded() {
     const { app } = this;
-    if (app.screen !== 'main' || !hasSignInLevel(app)) return;
+    if (!app.has_session) return;
     const current = [app.api.session, language(), utcOffset()].join();
     if (current === this.refreshedFor) return;
     this.refreshedFor = current;

@@ -1,7 +1,6 @@
 // The user's scheduled messages and reminders. One that is no longer pending is an alert, which Activity shows.
 
 import { followedByEvents } from './known_index.js';
-import { hasScheduleLevel } from './levels.js';
 import { fullTime, zoneName } from './local_time.js';
 import { withNotes } from './not_notified.js';
 import { visible, wellFormed } from './text.js';
@@ -29,7 +28,7 @@ export class Scheduled {
   /** Loads the list if it is stale. After a failure, the next cluster status calls this again. */
   async refresh() {
     const { app } = this;
-    if (!this.isStale || this.isLoading || !hasScheduleLevel(app)) return;
+    if (!this.isStale || this.isLoading) return;
     [this.isStale, this.isLoading] = [false, true];
     const page = await app.api.get('/v1/scheduled', followedByEvents(app)).catch(() => null);
     this.isLoading = false;

@@ -1,7 +1,6 @@
 // The team's slash commands: which exist, and running one.
 
 import { ApiError } from './api.js';
-import { hasBotsLevel } from './levels.js';
 import { wellFormed } from './text.js';
 
 /** @typedef {{name: string, bot: string, description?: string}} Command */
@@ -61,11 +60,6 @@ export class SlashCommands {
       if (this.known === null) throw error;
     });
     return isKnown();
-  }
-
-  /** Whether the cluster supports commands, or may: its level is unknown until the first status arrives. */
-  get isSupported() {
-    return !this.app.pulse.cluster || hasBotsLevel(this.app);
   }
 
   /**

@@ -7,7 +7,6 @@
 
 import { keyOf } from './account_key.js';
 import { isPassing } from './api.js';
-import { hasLevel18 } from './levels.js';
 import { loadPages } from './pagination.js';
 import { deleteSnapshot, readSnapshot, writeSnapshot } from './snapshot/database.js';
 import { fillStore, isUsable, keptConversations, lendNames, takeSnapshot } from './snapshot/record.js';
@@ -118,7 +117,7 @@ export class Snapshots {
   get isCurrent() {
     const { is_connected, listing, live, pulse } = this.app;
     // After a sleep, the socket looks open until its heartbeat is missed.
-    return is_connected && listing.is_loaded && pulse.state === 'connected' && Date.now() <= live.due_ms && hasLevel18(this.app);
+    return is_connected && listing.is_loaded && pulse.state === 'connected' && Date.now() <= live.due_ms && pulse.cluster !== null;
   }
 
   /** Asks what the team allows, loads the conversations that are missing, and writes the snapshot. */

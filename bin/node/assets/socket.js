@@ -4,7 +4,7 @@
 // log, which is the same everywhere. A node that is silent counts as dead: someone who asks it now
 // and then says `silent()`. A socket can be dead while its node lives, after a sleep or in another
 // network. A browser is not shown pings, so the node says in frames that it is there, and when it
-// will say so again (`alive`; nodes of before did not). Where that does not come, a new socket is
+// will say so again (`alive`). Where that does not come, a new socket is
 // tried.
 
 import { roundTrip } from './round_trip.js';
@@ -25,7 +25,7 @@ export class Live {
    * @param {import('./nodes.js').Nodes} nodes
    * @param {{token: () => string | null, cursor: () => string | null, onFrame: (frame: any) => void,
    *   onState: (state: 'connected' | 'reconnecting') => void, onBack: () => void, onUnopened: (address: string) => void,
-   *   onRefused: (error: any) => void, isRich?: () => boolean}} on
+   *   onRefused: (error: any) => void}} on
    */
   constructor(nodes, on) {
     this.nodes = nodes;
@@ -47,12 +47,12 @@ export class Live {
   }
 
   /**
-   * The socket's requests, if `node` takes them. Every node that coalesces does.
+   * The socket's requests, if `node` takes them.
    * @param {string} node
    * @param {boolean} [is_wanted] by default, only a crowded node gets them
    */
   requestsTo(node, is_wanted = this.nodes.is_crowded) {
-    return is_wanted && this.node === node && this.settled !== null ? this.requests : null;
+    return is_wanted && this.node === node ? this.requests : null;
   }
 
   /** The node that it is connected to. @returns {string | null} */
@@ -110,14 +110,13 @@ export class Live {
     this.due_ms = Date.now() + roundTrip.extend(this.sign_ms * (1 + LATE));
   }
 
-  /** @param {boolean} coalesce false for an older node, which has refused it */
-  connect(coalesce = true) {
+  connect() {
     const address = this.nodes.current;
     this.address = address;
     this.has_opened = false;
     let socket;
     try {
-      socket = new WebSocket(`${address.replace(/^http/, 'ws')}/v1/events${this.on.isRich?.() ? '?format=rich' : ''}`);
+      socket = new WebSocket(`${address.replace(/^http/, 'ws')}/v1/events?format=rich`);
     } catch {
       // The browser forbids this address: the next may do.
       this.lost(address);
@@ -129,11 +128,10 @@ export class Live {
     socket.onopen = () => {
       if (isOld()) return;
       this.has_opened = true;
-      const hello = { type: 'hello', token: this.on.token() ?? '', cluster: true };
+      const hello = { type: 'hello', token: this.on.token() ?? '', cluster: true, coalesce: true };
       const cursor = this.on.cursor();
       if (cursor !== null) hello.after = cursor;
-      if (coalesce) hello.coalesce = true;
-      if (coalesce && this.settled !== null) hello.settled = this.settled;
+      if (this.settled !== null) hello.settled = this.settled;
       socket.send(JSON.stringify(hello));
     };
     socket.onmessage = ({ data }) => {
@@ -142,22 +140,18 @@ export class Live {
       if (frame.type === 'alive') [this.sign_ms, this.nodes.is_crowded] = [frame.next_ms, frame.crowded === true];
       this.heard();
       if (this.requests.receive(frame)) return;
-      // The heartbeat of an older node has no cursor.
-      if (frame.type === 'alive' && frame.cursor === undefined) return;
       if (frame.settled !== undefined) this.settled = frame.settled;
-      if (frame.type === 'resync' && coalesce) this.settled = frame.cursor;
+      if (frame.type === 'resync') this.settled = frame.cursor;
       if (frame.type === 'error') this.refusal = frame.error;
-      else if (frame.type === 'ready') this.ready(frame, coalesce);
+      else if (frame.type === 'ready') this.ready(frame);
       else this.on.onFrame(frame);
     };
     socket.onclose = () => {
       if (isOld()) return;
-      const { refusal, is_ready } = this;
+      const { refusal } = this;
       this.drop();
       if (refusal?.code === 'cursor_ahead') this.settled = null;
-      if (refusal?.code === 'malformed' && coalesce && !is_ready) {
-        this.connect(false);
-      } else if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead', 'role_changed'].includes(refusal.code)) {
+      if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead', 'role_changed'].includes(refusal.code)) {
         this.on.onState('reconnecting');
         this.on.onRefused(refusal);
       } else {
@@ -166,16 +160,13 @@ export class Live {
     };
   }
 
-  ready(frame, coalesce) {
+  ready(frame) {
     clearTimeout(this.timer);
     this.is_ready = true;
     this.failures = 0;
     this.checks = setInterval(() => this.check(), CHECK_MS);
-    // An older node cannot deliver the events that the previous node was still coalescing.
-    const may_have_missed = !coalesce && this.settled !== null;
-    this.settled = coalesce ? (this.settled ?? frame.cursor) : null;
+    this.settled ??= frame.cursor;
     this.on.onFrame(frame);
-    if (may_have_missed) this.on.onFrame({ type: 'resync', cursor: frame.cursor });
     this.on.onState('connected');
   }
 

@@ -20,7 +20,7 @@ export function survives(sets, voters) {
 
 /**
  * How the cluster stands: which losses are survived, or what would bring chat back.
- * @param {any} cluster as a node tells it; an older one does not put it in words
+ * @param {any} cluster as a node tells it
  */
 export function standsHow(cluster) {
   const live = cluster.nodes.filter((one) => one.reachable && one.part === 'voter').map((one) => one.id);
@@ -40,19 +40,11 @@ export function toStart({ needs, needs_recovery: needsRecovery, lost_disks: lost
 }
 
 /**
- * Is chat served? An older node tells no more than who leads.
- * @param {any} cluster as a node tells it
- */
-export function isServed(cluster) {
-  return cluster.serves ?? cluster.leader !== null;
-}
-
-/**
  * Is there something to look after? Then a loss could end chat that would not in a cluster which is whole.
  * @param {any} cluster as a node tells it
  */
 export function isWhole(cluster) {
-  return isServed(cluster) && !cluster.problems && cluster.nodes.every((one) => one.reachable && (one.part ?? 'voter') === 'voter' && !(one.faulty > 0));
+  return cluster.serves && !cluster.problems && cluster.nodes.every((one) => one.reachable && one.part === 'voter' && !(one.faulty > 0));
 }
 
 /**

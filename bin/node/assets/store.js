@@ -78,8 +78,6 @@ export class Store {
     this.cursor = null;
     /** The list is to be loaded again. */
     this.is_dirty = false;
-    /** The nodes say for whom a message is. */
-    this.is_told = false;
     this.ticks = 0;
     /** By label, the tick as of which `is_member` is known. @type {Map<string, number>} */
     this.learnt = new Map();
@@ -166,8 +164,7 @@ export class Store {
         // A mark that is on its way counts already.
         const unread = item.unread_collapsed ?? item.unread;
         one.unread = one.read_upto > item.read_upto ? this.countUnread(one, unread) : unread;
-        const is_called = this.isNews(one, item.last ?? {}) && this.isCall(item.last);
-        const called = item.mentions_collapsed ?? (this.is_told ? item.mentions : Math.max(one.mentions, item.mentions ?? 0, is_called ? 1 : 0));
+        const called = item.mentions_collapsed ?? item.mentions ?? 0;
         one.mentions = Math.min(called, one.unread);
       }
       // A channel without a message keeps the place that the node gave it.

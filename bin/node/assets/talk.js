@@ -6,9 +6,6 @@ import { placeOf } from './route.js';
 import { Thread } from './thread.js';
 import { t } from './words.js';
 
-/** Nodes of this feature level know these; with an older one among them they are not offered. */
-const LEVEL = 5;
-const KNOWN = new Set(['reactions', 'mentions', 'threads', 'unread', 'pins', 'saved']);
 /** More than 1,000 nobody can save. */
 const SAVED_PAGES_MAX = 5;
 /** Messages held beside those of the conversations. */
@@ -26,11 +23,6 @@ export class Talk {
     this.saved = new Set();
     this.faces = new Faces(app);
     this.generation = 0;
-  }
-
-  /** Can the nodes do it? @param {string} what */
-  can(what) {
-    return KNOWN.has(what) && (this.app.pulse.cluster?.level ?? 0) >= LEVEL;
   }
 
   /** Reacts to a message, or takes it back: shown at once, and undone if the nodes refuse. */
@@ -62,7 +54,7 @@ export class Talk {
 
   /** The thread that is to be seen. @param {string} label @param {number | undefined} seq */
   open(label, seq) {
-    if (seq === undefined || !this.can('threads')) this.thread = null;
+    if (seq === undefined || !this.app.has_session) this.thread = null;
     else if (this.thread?.label !== label || this.thread.seq !== seq) this.app.histories.openThread((this.thread = new Thread(this.app, label, seq)));
     return this.thread;
   }

@@ -3,12 +3,10 @@
 
 import { dropIfReplaced } from './deletion.js';
 import { onChannel } from './directory.js';
-import { hasImportLevel, hasLevel19 } from './levels.js';
+import { hasLevel19 } from './levels.js';
 import { loadPages } from './pagination.js';
 import { followOwnName } from './usernames.js';
 
-/** Nodes of this feature level know all of it; with an older one among them none of it is offered. */
-const LEVEL = 4;
 const PAGES_MAX = 5;
 
 /** Whether a role administers the team. @param {string | undefined} role */
@@ -34,11 +32,6 @@ export class Team {
     return this.given_name || this.app.pulse.cluster?.cluster || '';
   }
 
-  /** Can the nodes do it? */
-  get is_there() {
-    return (this.app.pulse.cluster?.level ?? 0) >= LEVEL;
-  }
-
   get role() {
     return this.app.store.me?.role ?? 'member';
   }
@@ -49,7 +42,7 @@ export class Team {
 
   /** Does whoever looks invite people, and see who did what? */
   get is_mine() {
-    return this.is_there && isAdmin(this.role);
+    return this.app.has_session && isAdmin(this.role);
   }
 
   /** May one suspend this account, or help it to a new password? */
@@ -64,19 +57,19 @@ export class Team {
 
   /** Whether the signed-in user can create a claim link for this account. */
   mayIssueClaimLink(user) {
-    return hasImportLevel(this.app) && this.role === 'owner' && user.unclaimed === true && !user.suspended;
+    return this.role === 'owner' && user.unclaimed === true && !user.suspended;
   }
 
   maySetRole(user) {
-    return this.is_there && this.role === 'owner' && !user.deleted && !user.bot;
+    return this.app.has_session && this.role === 'owner' && !user.deleted && !user.bot;
   }
 
   /** May one change this channel, its members and what others wrote there? */
   mayRun(channel) {
-    return this.is_there && Boolean(channel) && (channel.runs === true || (!channel.private && isAdmin(this.role)));
+    return this.app.has_session && Boolean(channel) && (channel.runs === true || (!channel.private && isAdmin(this.role)));
   }
 
-  /** Learns of all channels, and how everybody is called as soon as the nodes can say: once for a session. */
+  /** Learns of all channels, and how everybody is called: once for a session. */
   meet() {
     const { app } = this;
     this.once('channels', (one) => {
@@ -88,10 +81,9 @@ export class Team {
     app.activity.start();
     app.pending.start();
     app.scheduled.refresh();
-    if (!this.is_there) return;
     if (!this.is_guest) this.once('users', (one) => app.people.learn(one));
     else if (!this.asked.has('users')) (this.asked.add('users'), app.guests.loadPeople());
-    if (app.talk.can('saved') && !this.asked.has('saved')) {
+    if (!this.asked.has('saved')) {
       this.asked.add('saved');
       app.talk.allSaved().catch(() => this.asked.delete('saved'));
     }

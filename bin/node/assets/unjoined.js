@@ -41,7 +41,7 @@ async function drop(app, label) {
 async function refresh(app, label) {
   const { store } = app;
   const one = store.conversation(label);
-  const page = await store.cache.loadPage(app.api.get(`${address(label)}/messages?limit=50${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app)));
+  const page = await store.cache.loadPage(app.api.get(`${address(label)}/messages?limit=50&collapsed=true`, followedByEvents(app)));
   if (app.store.conversations.get(label) !== one || one.is_member || !one.is_loaded) return;
   app.people.hear(page.items);
   const [last, hasNews] = [one.messages.at(-1)?.seq ?? 0, (page.last_seq ?? page.last) > one.last_seq];

@@ -1,7 +1,6 @@
 // What the badges count, and marking conversations as read or unread.
 
 import { isDirect } from './conversation.js';
-import { hasFollowLevel } from './levels.js';
 import { t } from './words.js';
 
 /** @typedef {import('./app.js').App} App */
@@ -132,8 +131,7 @@ export async function markAllRead(app) {
   app.activity.markAdditionsRead();
   app.scheduled.markRead();
   app.pending.markRead();
-  if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
-  else for (const { label } of conversations) markRead(app, label);
+  await app.api.post('/v1/read-all').catch((error) => app.toast(error));
 }
 
 /**

@@ -1,6 +1,5 @@
 // The team's user groups. They have no events, and are loaded when they are needed.
 
-import { hasScheduleLevel } from './levels.js';
 import { loadPages } from './pagination.js';
 
 const FRESH_MS = 60_000;
@@ -26,7 +25,7 @@ export class UserGroups {
 
   /** Loads them for suggestions, which can do without. */
   refresh() {
-    if (hasScheduleLevel(this.app) && !this.app.team.is_guest && performance.now() - this.loadedAt > FRESH_MS) this.loading = this.load().catch(() => {});
+    if (this.app.has_session && !this.app.team.is_guest && performance.now() - this.loadedAt > FRESH_MS) this.loading = this.load().catch(() => {});
     return this.loading;
   }
 }

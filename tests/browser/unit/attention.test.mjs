@@ -25,7 +25,7 @@ function storeWith(items, last_seq, more_before = false) {
 }
 
 function appWith(store, get) {
-  return { store, get, tell() {}, pulse: { cluster: { level: 9 } }, route: { label: LABEL }, talk: { thread: null } };
+  return { store, get, tell() {}, route: { label: LABEL }, talk: { thread: null } };
 }
 
 test("thread-only replies update their root, and are neither shown nor unread in the conversation", () => {
@@ -38,13 +38,10 @@ test("thread-only replies update their root, and are neither shown nor unread in
 });
 
 test("replayed replies are not added to a root that counts them already", () => {
-  // An older node does not send `last_reply_seq`.
-  for (const last_reply_seq of [5, undefined]) {
-    const store = storeWith([message(1)], 1);
-    const root = message(2, { replies: 3, last_reply: message(5).time, last_reply_seq });
-    for (const sent of [root, ...[3, 4, 5, 6].map((seq) => reply(seq, { thread: 2 }))]) store.receive(frame(sent));
-    assert.equal(store.find(LABEL, 2).replies, 4);
-  }
+  const store = storeWith([message(1)], 1);
+  const root = message(2, { replies: 3, last_reply: message(5).time, last_reply_seq: 5 });
+  for (const sent of [root, ...[3, 4, 5, 6].map((seq) => reply(seq, { thread: 2 }))]) store.receive(frame(sent));
+  assert.equal(store.find(LABEL, 2).replies, 4);
 });
 
 test("replies with an equal time are each counted once", () => {

@@ -12,7 +12,7 @@ import { Team } from "../../../bin/node/assets/team.js";
 const member = (name, more) => ({ name, role: "member", ...more });
 
 function appOf(role, more) {
-  const app = { people: new People(), store: { me: { name: "me", role } }, pulse: { cluster: { level: 15 } }, route: { label: "#a" }, screen: "main", tell() {}, ...more };
+  const app = { people: new People(), store: { me: { name: "me", role } }, has_session: true, route: { label: "#a" }, screen: "main", tell() {}, ...more };
   return Object.assign(app, { team: new Team(app), guests: new Guests(app) });
 }
 

@@ -35,18 +35,18 @@ test("a status shows until its end", () => {
   assert.equal(people.status("mia", monday - 1), "back on Monday", "a message says nothing of it");
 });
 
-test("what one may do follows the table of rights, and an older cluster offers none of it", () => {
-  const as = (role, level = 4) => new Team({ store: { me: { name: "ann", role } }, pulse: { cluster: { level } } });
+test("what one may do follows the table of rights, and a snapshot offers none of it", () => {
+  const as = (role, has_session = true) => new Team({ store: { me: { name: "ann", role } }, has_session });
   const [member, admin, owner] = ["member", "admin", "owner"].map((role) => ({ name: role, role }));
   const helped = (team) => [member, admin, owner].filter((one) => team.mayHelp(one)).map(({ name }) => name);
   assert.deepEqual(helped(as("member")), []);
   assert.deepEqual(helped(as("admin")), ["member"]);
   assert.deepEqual(helped(as("owner")), ["member", "admin", "owner"]);
-  assert.deepEqual(helped(as("owner", 3)), []);
+  assert.deepEqual(helped(as("owner", false)), []);
   assert.ok(!as("owner").mayHelp({ name: "ann", role: "owner" }), "nobody suspends themselves");
   assert.ok(as("owner").maySetRole(admin) && !as("admin").maySetRole(member));
   const runs = (team, channel) => team.mayRun(channel);
   assert.ok(runs(as("admin"), { private: false }) && !runs(as("admin"), { private: true }), "a private channel is its members'");
   assert.ok(runs(as("member"), { private: true, runs: true }) && !runs(as("member"), { private: false }));
-  assert.ok(!runs(as("member"), undefined) && !runs(as("owner", 3), { private: false, runs: true }));
+  assert.ok(!runs(as("member"), undefined) && !runs(as("owner", false), { private: false, runs: true }));
 });

@@ -32,7 +32,7 @@ test("a job title is found, but never displaces a name in a large team", async (
     return { items: team.filter((it) => matchesPerson(names_only ? { ...it, job_title: "" } : it, q)).slice(0, Number(limit)) };
   };
   /** @type {any} */
-  const app = { people: new People(), pulse: { cluster: { level: 17 } }, get };
+  const app = { people: new People(), has_session: true, get };
   const found = async (/** @type {string} */ query, limit = 2) => (await findPeople(app, query, limit)).map(({ name }) => name);
   assert.deepEqual([await found("des"), requests], [["zoe", "ann"], 2]);
   assert.deepEqual([await found("designer", 3), requests], [["ann", "bob"], 3]);

@@ -9,7 +9,7 @@ import { Pulse } from "../../../bin/node/assets/pulse.js";
 
 const URLS = ["https://127.0.0.1:1", "https://127.0.0.1:2"];
 const nodes = URLS.map((client, index) => ({ id: index + 1, client }));
-const picture = (leader) => ({ leader, nodes });
+const picture = (leader) => ({ leader, serves: leader !== null, nodes });
 const silence = new ApiError(0, "unreachable", "no node answers");
 
 /** A page connected to the first node, where questions are answered one after the other. */

@@ -61,16 +61,16 @@ test("a heartbeat passes on its cursor and reports a crowded node", (context) =>
   greet(seen.sockets[0]);
   seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 10_000, crowded: true });
   assert.deepEqual([seen.frames, live.nodes.is_crowded], [["ready", "alive"], true]);
-  seen.sockets[0].say({ type: "alive", next_ms: 5_000 });
-  assert.deepEqual([seen.frames.length, live.nodes.is_crowded], [2, false]);
+  seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 5_000 });
+  assert.deepEqual([seen.frames.length, live.nodes.is_crowded], [3, false]);
 });
 
 test("where the promised sign of life does not come, a new socket is tried", (context) => {
   const { seen, greet, tick } = page(context);
   greet(seen.sockets[0]);
-  seen.sockets[0].say({ type: "alive", next_ms: 5_000 });
+  seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 5_000 });
   tick(5_000);
-  seen.sockets[0].say({ type: "alive", next_ms: 5_000 });
+  seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 5_000 });
   tick(7_000);
   assert.equal(seen.sockets.length, 1, "one may be a little late");
   tick(2_000);
@@ -80,7 +80,7 @@ test("where the promised sign of life does not come, a new socket is tried", (co
   tick(100);
   assert.equal(seen.sockets.length, 3);
   assert.ok(seen.sockets[2].url.includes(":2/"), "and then another node");
-  assert.deepEqual(seen.frames, ["ready"]);
+  assert.deepEqual(seen.frames, ["ready", "alive", "alive"]);
   assert.equal(seen.backs, 0);
   greet(seen.sockets[2]);
   assert.equal(seen.backs, 1, "whoever looks may have slept");
@@ -96,7 +96,7 @@ test("a node that promises no sign of life is not missed", (context) => {
 test("after a sleep, and in another network, nobody waits", (context) => {
   const { live, seen, greet, tick } = page(context);
   greet(seen.sockets[0]);
-  seen.sockets[0].say({ type: "alive", next_ms: 5_000 });
+  seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 5_000 });
   live.check();
   assert.equal(seen.sockets.length, 1);
   live.renew();
@@ -142,22 +142,4 @@ test("a new socket resumes coalesced events from the last settled cursor", (cont
   assert.equal(reconnect(), "7");
   seen.sockets[2].say({ type: "resync", cursor: "12" });
   assert.equal(reconnect(), "12");
-});
-
-test("an older node is asked again without coalescing, and the page reloads what it may have missed", (context) => {
-  const { live, seen, greet } = page(context);
-  const reconnectToOlderNode = () => {
-    live.renew();
-    const refusing = seen.sockets.at(-1);
-    refusing.onopen();
-    refusing.say({ type: "error", error: { code: "malformed" } });
-    refusing.onclose();
-    const next = seen.sockets.at(-1);
-    greet(next);
-    assert.deepEqual([next.url, next.hello], [refusing.url, { type: "hello", token: "token", cluster: true }]);
-  };
-  greet(seen.sockets[0]);
-  reconnectToOlderNode();
-  reconnectToOlderNode();
-  assert.deepEqual(seen.frames, ["ready", "ready", "resync", "ready"]);
 });

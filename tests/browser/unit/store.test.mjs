@@ -322,9 +322,6 @@ test("whoever is called by name is told so until it is read", () => {
   const store = begun([said(1, "bob")]);
   for (const [seq, author, text] of [[2, "bob", "look"], [3, "bob", "@ann, look"], [4, "ann", "@ann"]]) store.receive(told({ ...said(seq, author, text), mentions: seq > 2 ? ["ann"] : [] }));
   assert.deepEqual([store.conversation(LABEL).unread, store.conversation(LABEL).mentions], [2, 1]);
-  const listed = { conversation: LABEL, unread: 2, mentions: 0, read_upto: 0, last: said(4, "ann", "@ann") };
-  store.setConversations([listed]);
-  assert.equal(store.conversation(LABEL).mentions, 1, "a node that does not count them takes nothing away");
   store.read(LABEL, 4);
   assert.equal(store.conversation(LABEL).mentions, 0);
 });
@@ -342,9 +339,8 @@ test("reactions come and go, and to hear of one twice changes nothing", () => {
   assert.equal(store.conversation(LABEL).messages.length, 1, "of a message that is not loaded nothing is held");
 });
 
-test("nodes say for whom a message is, since they can", () => {
+test("nodes say for whom a message is", () => {
   const store = begun();
-  store.is_told = true;
   const told = (seq, text, mentions) => store.receive({ type: "message", cursor: String(100 + seq), message: { ...said(seq, "bob", text), mentions } });
   told(1, "@ann, in code it may be");
   told(2, "an answer to what she wrote", ["ann"]);

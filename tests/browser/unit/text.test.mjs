@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { headline, remarks } from "../../../bin/node/assets/findings.js";
-import { isServed, standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
+import { standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
 import { harmless, initials, tints, TINTS, visible } from "../../../bin/node/assets/text.js";
 
 test("tags make the flag of a region, and are shown by their number where they hide words", () => {
@@ -49,18 +49,16 @@ test("a node's own words say what no set of nodes can", () => {
   const summary = "chat is down: start node 3";
   assert.equal(standsHow({ nodes, survives: [[1], [2], [3]], summary }), "survives the loss of any 1 node");
   assert.equal(standsHow({ nodes, survives: [], summary }), summary);
-  assert.equal(standsHow({ nodes, survives: [] }), "has no redundancy left", "an older node");
-  assert.ok(!isServed({ leader: 2, serves: false }) && isServed({ leader: 2 }) && !isServed({ leader: null }));
+  assert.equal(standsHow({ nodes, survives: [] }), "has no redundancy left");
 });
 
 test("what one may do something about is told node by node", () => {
   const node = { reachable: true, part: "voter", lag: 0, draining: false, faulty: 0 };
-  const told = (...nodes) => remarks({ nodes, joiners: [] }).map(({ text }) => text);
+  const told = (...nodes) => remarks({ nodes, findings: [] }).map(({ text }) => text);
   assert.deepEqual(told({ ...node, id: 1 }), [], "all is well");
   const learner = { ...node, part: "learner", id: 6 };
   assert.match(told({ ...learner, lag: 9 })[0], /^Learner 6 is 9 entries behind/);
   assert.match(told(learner)[0], /^Node 6 has caught up/);
-  assert.match(told({ ...learner, reachable: false })[0], /is down\. Start it/);
 });
 
 test("the banner has the most urgent finding, also one of a later release", () => {
@@ -75,10 +73,7 @@ test("the banner has the most urgent finding, also one of a later release", () =
   assert.deepEqual([text, detail, command], ["Drained.", "Undo it.", "undo"]);
 });
 
-test("a forked node is named", () => {
-  const [fork] = remarks({ nodes: [{ id: 2 }], forks: [{ node: 2, index: 14 }] });
-  assert.match(fork.text, /^Node 2 has a forked history/);
-  assert.equal(fork.command, "chatctl doctor");
+test("the warning about a fork is left out of the summary", () => {
   const summary = "node 2 has a forked history (it differs at index 14); has no redundancy left";
   assert.match(standsHow({ nodes: [], survives: [], summary, forks: [{ node: 2, index: 14 }] }), /^has no redundancy left$/);
 });

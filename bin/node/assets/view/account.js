@@ -1,7 +1,6 @@
 // One's account: password, sessions, the way out.
 
 import { h, icon, reconcile, say, show } from '../dom.js';
-import { hasFollowLevel, hasLevel17 } from '../levels.js';
 import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -121,7 +120,7 @@ export class AccountView {
     const { name = '', role = '' } = this.app.store.me ?? {};
     const called = this.app.people.called(name);
     this.tabs.select(this.app.route.section);
-    show(this.profile.element, this.app.team.is_there);
+    show(this.profile.element, this.app.has_session && this.app.people.isListed(name));
     this.profile.update();
     this.calling.update();
     this.controls.update();
@@ -129,10 +128,10 @@ export class AccountView {
     this.email.update();
     say(this.language_note, t(this.app.email.isAvailable ? 'email.language' : 'account.language.text'));
     this.tokens.update();
-    show(this.assistant, hasLevel17(this.app) && !this.app.team.is_guest);
+    show(this.assistant, this.app.has_session && !this.app.team.is_guest);
     this.export.update();
     this.snapshot.update();
-    show(this.hiding, hasFollowLevel(this.app));
+    show(this.hiding, this.app.has_session);
     this.offline.checked = this.app.kept.items.get('presence') === 'hidden';
     if (this.who.dataset.name !== `${name} ${called}`) {
       this.who.dataset.name = `${name} ${called}`;

@@ -17,7 +17,7 @@ export class Actions {
   /**
    * @param {any} list its lines are messages, which know their `row`
    * @param {Record<string, (message: any, is_mine: boolean) => void>} on
-   * @param {() => {may_remove: boolean, may_write: boolean, may_start: boolean, may_remind: boolean, may_mark_replies: boolean, may_follow: boolean, follows: (message: any) => boolean, can: (what: string) => boolean, saved: Set<string>, is_thread?: boolean}} rights
+   * @param {() => {may_remove: boolean, may_write: boolean, may_start: boolean, may_remind: boolean, may_act: boolean, follows: (message: any) => boolean, saved: Set<string>, is_thread?: boolean}} rights
    * @param {() => import('../people.js').People} people
    */
   constructor(list, on, rights, people) {
@@ -39,12 +39,12 @@ export class Actions {
     if (!message || message.deleted) return;
     const called = (name) => this.people().called(name);
     if (is_on_reaction) return openReactions(message, called);
-    const { may_write, may_follow, is_thread, can } = this.rights();
+    const { may_write, may_act, is_thread } = this.rights();
     const first = (name, text = `message.${name}`) => ({ sign: name, text: t(text), testid: name, act: () => this.on[name](message, is_mine) });
-    const opens_thread = may_write && may_follow && !is_thread;
+    const opens_thread = may_write && may_act && !is_thread;
     const items = [may_write && first('reply', opens_thread ? 'message.reply.thread' : undefined), first(is_mine ? 'edit' : 'link'), ...this.items(message, is_mine)];
     const shown = items.filter((item) => item && !(opens_thread && item.testid === 'thread'));
-    openActionSheet(line, shown, can('reactions') ? (emoji) => this.on.react(message, emoji) : null, called);
+    openActionSheet(line, shown, may_act ? (emoji) => this.on.react(message, emoji) : null, called);
   }
 
   /** @param {any} line */
@@ -82,7 +82,7 @@ export class Actions {
     const button = (sign, name, act) => iconButton(sign, t(`message.${name}`), { 'data-testid': name, onclick: () => act(message, is_mine) });
     const more = button('more', 'more', () => menu(more, t('message.more'), this.items(message, is_mine)));
     more.setAttribute('aria-haspopup', 'menu');
-    const react = this.rights().can('reactions') && button('smile', 'react', () => openPicker(react, (emoji) => this.on.react(message, emoji)));
+    const react = this.rights().may_act && button('smile', 'react', () => openPicker(react, (emoji) => this.on.react(message, emoji)));
     return [
       ...(react ? quickReactions((emoji) => this.on.react(message, emoji)).slice(0, QUICK_REACTIONS) : []),
       this.rights().may_write && button('reply', 'reply', this.on.reply),
@@ -97,14 +97,14 @@ export class Actions {
     const item = (sign, name, text, act) => ({ sign, text, testid: name, act: () => act(message, is_mine) });
     // An item does what its text says, even if the state changes while the menu is open.
     const toggle = (sign, name, is_on, [on, off]) => item(sign, name, t(is_on ? off : on), () => this.on[name](message, !is_on));
-    const { can, saved, is_thread, may_follow, may_start, may_remind, may_mark_replies, follows } = this.rights();
+    const { saved, is_thread, may_act, may_start, may_remind, follows } = this.rights();
     const talk = [
-      can('threads') && !is_thread && item('thread', 'thread', t('message.thread'), this.on.thread),
-      may_start && may_follow && !is_thread && item('reply', 'quote-reply', t('message.quote'), this.on.quote),
-      may_follow && toggle('bell', 'follow', follows(message), ['thread.follow', 'thread.unfollow']),
-      can('unread') && !is_mine && (may_mark_replies || !message.thread_only) && item('unread', 'unread-again', t('message.unread'), this.on.unread),
-      can('pins') && toggle('pin', 'pin', message.pinned, ['message.pin', 'message.unpin']),
-      can('saved') && toggle('save', 'save', saved.has(message.id), ['message.save', 'message.unsave']),
+      may_act && !is_thread && item('thread', 'thread', t('message.thread'), this.on.thread),
+      may_start && may_act && !is_thread && item('reply', 'quote-reply', t('message.quote'), this.on.quote),
+      may_act && toggle('bell', 'follow', follows(message), ['thread.follow', 'thread.unfollow']),
+      may_act && !is_mine && item('unread', 'unread-again', t('message.unread'), this.on.unread),
+      may_act && toggle('pin', 'pin', message.pinned, ['message.pin', 'message.unpin']),
+      may_act && toggle('save', 'save', saved.has(message.id), ['message.save', 'message.unsave']),
       may_remind && item('clock', 'remind', t('scheduled.remind'), this.on.remind),
     ];
     const removal = is_mine || this.rights().may_remove ? t('message.delete') : t('message.hide');

@@ -1,9 +1,8 @@
 // The Activity view: mentions of the user, keyword matches, reactions, additions to channels, reminders, unsent scheduled messages,
 // and actions that can still be undone.
 
-import { h, icon, set, show } from '../dom.js';
+import { h, icon, set } from '../dom.js';
 import { hasKeyword } from '../keywords.js';
-import { hasLevel17, hasRepeatLevel } from '../levels.js';
 import { path, placeOf, threadPath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -16,8 +15,8 @@ import { PendingList } from './undo.js';
 
 const MENTIONS = '/v1/mentions';
 const KEYWORD_MATCHES = '/v1/keyword-matches';
-/** @type {Record<string, {path: string, isOffered?: (app: import('../app.js').App) => boolean}>} */
-const FILTERS = { all: { path: MENTIONS }, mentions: { path: MENTIONS }, keywords: { path: KEYWORD_MATCHES, isOffered: hasRepeatLevel }, reactions: { path: '/v1/me/reactions', isOffered: hasLevel17 } };
+/** The path of each filter's list. @type {Record<string, string>} */
+const FILTERS = { all: MENTIONS, mentions: MENTIONS, keywords: KEYWORD_MATCHES, reactions: '/v1/me/reactions' };
 /** The newest matches are listed among the mentions. Their filter has all of them. */
 const MIXED_MATCHES_MAX = 30;
 /** The names that are shown for one emoji. */
@@ -41,7 +40,7 @@ export class ActivityView extends Feed {
   choose(filter) {
     super.hidden();
     this.filter = filter;
-    this.kind.path = FILTERS[filter].path;
+    this.kind.path = FILTERS[filter];
     this.update();
   }
 
@@ -70,10 +69,7 @@ export class ActivityView extends Feed {
 
   update() {
     super.update();
-    for (const { name, element } of this.filters) {
-      set(element, 'aria-pressed', String(name === this.filter));
-      show(element, FILTERS[name].isOffered?.(this.app) ?? true);
-    }
+    for (const { name, element } of this.filters) set(element, 'aria-pressed', String(name === this.filter));
     this.drawAlerts();
   }
 
@@ -84,7 +80,7 @@ export class ActivityView extends Feed {
 
   async complete() {
     const { app, request } = this;
-    const hasKeywords = this.filter === 'all' && hasRepeatLevel(app) && (!app.kept.is_there || app.kept.items.has('keywords'));
+    const hasKeywords = this.filter === 'all' && (!app.kept.is_there || app.kept.items.has('keywords'));
     const matches = hasKeywords && app.get(`${KEYWORD_MATCHES}?limit=${MIXED_MATCHES_MAX}`).catch((/** @type {unknown} */ error) => app.toast(error));
     const [page] = await Promise.all([matches, app.activity.loaded, this.pending.load()]);
     if (request !== this.request) return;

@@ -1,6 +1,5 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
-import { hasFollowLevel, hasLevel18, hasScheduleLevel } from '../levels.js';
 import { messageLink } from '../message_links.js';
 import { placeOf, threadPath } from '../route.js';
 import { markReplyUnread, markUnread } from '../unread.js';
@@ -32,7 +31,7 @@ export function acts(app, composer, lead) {
     remind: ({ id }) => openSchedule(app, { text: '', message: id }),
     forward: (message) => openForward(app, message),
     edit: (message) => composer.startEditing(message),
-    reply: (message) => (hasFollowLevel(app) && composer.thread === undefined ? thread(message) : quote(message)),
+    reply: (message) => (app.has_session && composer.thread === undefined ? thread(message) : quote(message)),
     quote,
     follow: (message, wanted) => tried(app.followed.follow(message.id, wanted)),
     profile: ({ author }) => openProfile(app, document.activeElement, author),
@@ -90,5 +89,5 @@ export function rights(app, label) {
   const follows = (message) => app.followed.get(label, message.thread ?? message.seq) !== undefined;
   const may_write = is_open && !app.gone.has(label);
   const may_start = channel?.posting !== 'moderators' || team.mayRun(channel);
-  return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: hasScheduleLevel(app), may_mark_replies: hasLevel18(app), may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
+  return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: app.has_session, may_act: is_open && app.has_session, follows, saved: talk.saved };
 }

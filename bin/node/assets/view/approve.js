@@ -5,7 +5,6 @@
 
 import { ApiError } from '../api.js';
 import { h, icon, say, show } from '../dom.js';
-import { hasSignInLevel } from '../levels.js';
 import { t } from '../words.js';
 import { CodeField } from './code_field.js';
 import { tellError } from './dialogs.js';
@@ -84,7 +83,7 @@ export class ApproveView {
       this.reauthentication.resume();
       this.code.focus();
     }
-    if (hasSignInLevel(app) && !this.isLoaded) {
+    if (app.has_session && !this.isLoaded) {
       this.isLoaded = true;
       app.auth.loadSecurity();
     }

@@ -1,7 +1,6 @@
 // One bot on the Integrations page, with its tokens, outgoing webhook and slash commands.
 
 import { h, say, set, show } from '../dom.js';
-import { hasSlackLevel } from '../levels.js';
 import { teamOrigin } from '../message_links.js';
 import { loadPages } from '../pagination.js';
 import { isAdmin } from '../team.js';
@@ -84,7 +83,6 @@ export class BotPanel {
     show(this.transfer, isManager || (isOwner && bot.unmanaged === true));
     show(this.remove, isManager || isOwner);
     show(this.additions, isManager && !bot.suspended);
-    show(this.connect, hasSlackLevel(app));
     show(this.addWebhook, !bot.webhook);
     showTokens(app, this.tokens.list, tokens, this.reload);
     showRows(this.webhook.list, 'webhook', bot.webhook ? [this.webhookRow(bot.webhook)] : []);
@@ -199,10 +197,9 @@ export class BotPanel {
   }
 
   openCommandForm() {
-    const hasSockets = hasSlackLevel(this.app);
     const fields = [
       field(t('command.name'), input('name', { placeholder: '/deploy', pattern: '/?[A-Za-z0-9][A-Za-z0-9._\\-]*' }), t('command.name.text')),
-      field(t(hasSockets ? 'command.url' : 'webhook.url'), input('url', { type: 'url', required: !hasSockets }), hasSockets ? t('command.url.text') : ''),
+      field(t('command.url'), input('url', { type: 'url', required: false }), t('command.url.text')),
       field(t('command.description'), input('description', { required: false, maxlength: 128 })),
     ];
     openForm({ title: t('command.add'), action: t('integrations.save') }, fields, async ({ name, url, description }) => {

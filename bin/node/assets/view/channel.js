@@ -1,8 +1,8 @@
 // A channel's own dialog: its members, and for who runs it its name and topic, who leaves, and its end.
 
-import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
+import { deleteChannel, mayDelete } from '../deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
-import { hasLevel17, hasLevel18, hasLevel19, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
+import { hasLevel19 } from '../levels.js';
 import { matchesPerson } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -56,7 +56,7 @@ class ChannelDialog {
     const settings = [
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
-      this.may_run && supportsDeletion(app) && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
+      this.may_run && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
       (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.privateButton(), this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
     ];
     const tabs = [{ name: 'members', text: t('talk.members'), content: members }, { name: 'settings', text: t('team.rules'), content: settings }];
@@ -88,8 +88,7 @@ class ChannelDialog {
     const done = h('p', { class: 'done', role: 'status' });
     const save = async (event) => {
       event.preventDefault();
-      const wanted = { name: name.value.trim().replace(/^#/, ''), title: title.value.trim(), topic: topic.value.trim(), newcomers: newcomers.checked };
-      if (hasScheduleLevel(app)) wanted.posting = posting.checked ? 'moderators' : 'everyone';
+      const wanted = { name: name.value.trim().replace(/^#/, ''), title: title.value.trim(), topic: topic.value.trim(), newcomers: newcomers.checked, posting: posting.checked ? 'moderators' : 'everyone' };
       const is_other = ([key, value]) => (value || false) !== (channel[key] || false) && (key !== 'newcomers' || takes);
       const change = Object.fromEntries(Object.entries(wanted).filter(is_other));
       say(done, '');
@@ -102,10 +101,10 @@ class ChannelDialog {
     return h(
       'form',
       { class: 'channel-settings', onsubmit: save },
-      hasNoticesLevel(app) && h('label', { class: 'field' }, h('span', {}, t('channel.title')), title),
+      h('label', { class: 'field' }, h('span', {}, t('channel.title')), title),
       h('label', { class: 'field' }, h('span', {}, t('channel.name')), name, h('small', { class: 'muted' }, t('channel.name.note'))),
       h('label', { class: 'field' }, h('span', {}, t('channel.topic')), topic),
-      hasScheduleLevel(app) && h('label', { class: 'check' }, posting, h('span', {}, t('posting.label'))),
+      h('label', { class: 'check' }, posting, h('span', {}, t('posting.label'))),
       takes && h('label', { class: 'check' }, newcomers, h('span', {}, t('channel.newcomers'))),
       h('div', { class: 'dialog-foot' }, done, h('button', { type: 'submit', 'data-testid': 'channel-save' }, t('channel.save'))),
     );
@@ -142,11 +141,11 @@ class ChannelDialog {
     const { app } = this;
     const channel = app.channels.get(this.label);
     const convert = async () => {
-      const text = `${t('channel.convert.text')} ${t(hasLevel18(app) ? 'channel.convert.invites' : 'channel.convert.old_invites')}`;
+      const text = `${t('channel.convert.text')} ${t('channel.convert.invites')}`;
       const question = { title: t('channel.convert.ask', { name: visible(this.label) }), text, act: t('channel.convert') };
       if (await confirm(question)) await this.act(async () => (await app.team.makePrivate(this.label, this.id), this.element.close()));
     };
-    return hasLevel17(app) && app.team.role === 'owner' && channel.member && !channel.private && button('channel-convert', t('channel.convert'), convert);
+    return app.team.role === 'owner' && channel.member && !channel.private && button('channel-convert', t('channel.convert'), convert);
   }
 
   /** The button that deletes the channel after a confirmation. @returns {HTMLElement} */
@@ -161,7 +160,7 @@ class ChannelDialog {
 
   /** Changes this channel, and not another that has been given its name. */
   change(fields) {
-    return this.app.team.setChannel(this.label, hasLevel18(this.app) ? { ...fields, id: this.id } : fields);
+    return this.app.team.setChannel(this.label, { ...fields, id: this.id });
   }
 
   /** Does something, and says what went wrong. */

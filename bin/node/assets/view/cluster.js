@@ -4,7 +4,7 @@
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
 import { remarks } from '../findings.js';
 import { helpUrl } from '../help.js';
-import { isServed, isWhole, standsHow, toStart } from '../standing.js';
+import { isWhole, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
 import { ClusterTimeline } from './cluster_timeline.js';
@@ -80,7 +80,7 @@ export class ClusterView {
       say(this.words, t('cluster.asking'));
       return;
     }
-    const is_served = !pulse.is_unheard && isServed(cluster);
+    const is_served = !pulse.is_unheard && cluster.serves;
     say(this.words, pulse.is_unheard ? t('cluster.silent') : is_served ? t('cluster.how', { how: standsHow(cluster) }) : outage(cluster));
     set(this.words, 'data-state', !is_served ? 'lost' : cluster.survives.length === 0 || !isWhole(cluster) ? 'edge' : 'good');
     const { facts } = this;
@@ -89,7 +89,7 @@ export class ClusterView {
     say(facts.term.value, String(cluster.term));
     say(facts.commit.value, String(Math.max(...cluster.nodes.map((one) => one.commit))));
     say(facts.mode.value, maybe(`mode.${cluster.mode}`) ?? cluster.mode);
-    say(facts.copies.value, cluster.copies === undefined ? t('cluster.unknown') : t('cluster.disks', { n: cluster.copies }));
+    say(facts.copies.value, t('cluster.disks', { n: cluster.copies }));
     showOffsite(facts.offsite, cluster.offsite);
     this.list(pulse.is_unheard ? [] : remarks(cluster));
     this.draw(cluster);

@@ -89,7 +89,7 @@ export class CommandRunner {
     const thread = this.composer.element.closest('.conversation') ? undefined : this.app.route.thread;
     let isSent = false;
     try {
-      if (!this.commands.isSupported || !(await this.commands.exists(name))) {
+      if (!(await this.commands.exists(name))) {
         const run = builtInCommands(this.app).get(name);
         // The composer may show another conversation by now, with other attachments.
         return run ? { hasRun: draft === this.composer.draft && (await run(this.app, to, invocation.text, this.composer)) !== false, note: null } : null;

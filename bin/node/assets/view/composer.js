@@ -3,7 +3,6 @@
 
 import { isPassing } from '../api.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
-import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
@@ -148,7 +147,6 @@ export class Composer {
     this.runner.update();
     this.preview.update();
     if (!this.is_fitted) this.fit();
-    show(this.later, hasScheduleLevel(app) || app.pulse.cluster === null);
     showTyping(this.typing, app, app.presence.typistsIn(label, thread));
     // A draft may have followed a rename since the composer was opened.
     if (this.editing === null && this.input.value === '' && (app.drafts.has(this.draft) || app.drafts.has(`${this.draft}|edit`))) this.restore();
@@ -255,7 +253,7 @@ export class Composer {
 
   /** There is something to send, and not too much of it. */
   enable() {
-    const has_files = this.editing ? this.editing.has_files && hasFollowLevel(this.app) : this.tray.uploads.length > 0;
+    const has_files = this.editing ? this.editing.has_files : this.tray.uploads.length > 0;
     const is_empty = this.input.value.trim() === '' && !has_files;
     const is_stuck = this.editing === null && this.tray.uploads.some(({ state, error }) => state === 'failed' && !isPassing(error));
     this.button.disabled = is_empty || is_stuck || this.count.classList.contains('error');

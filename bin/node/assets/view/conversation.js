@@ -164,8 +164,7 @@ export class ConversationView {
     this.links.update(one.is_loaded ? label : null);
     this.pending.update(label);
     this.back.update(label);
-    // A thread opens only once the cluster's level is known, and may then cover the conversation.
-    this.reader.update(app.listing.is_loaded && (app.route.thread === undefined || app.pulse.cluster !== null), (marker) => this.draw(label, one, marker));
+    this.reader.update(app.listing.is_loaded, (marker) => this.draw(label, one, marker));
     // Behind the drawing, or everything is laid out twice.
     const was_in_thread = this.thread.thread !== null && app.route.thread === undefined;
     if (is_other || was_in_thread) this.composer.focus();
@@ -227,7 +226,7 @@ export class ConversationView {
     set(this.star, 'aria-pressed', String(kept.isFavourite(one)));
     this.bell.classList.toggle('off', kept.isQuiet(one));
     show(this.rest, !this.app.closed.has(label));
-    show(this.pins, this.app.talk.can('pins') && one.is_member);
+    show(this.pins, this.app.has_session && one.is_member);
     show(this.members, is_channel && (one.is_member || mayDelete(this.app, label)));
     show(this.leave, is_channel && one.is_member);
   }

@@ -1,7 +1,6 @@
 // Shows a draft as a node will render it, and explains once that Slack's `*bold*` is written differently here.
 
 import { h, iconButton, set, show } from '../dom.js';
-import { hasRepeatLevel } from '../levels.js';
 import { wellFormed } from '../text.js';
 import { reason, t } from '../words.js';
 import { messageText } from './rich.js';
@@ -37,7 +36,6 @@ export class DraftPreview {
 
   update() {
     const { app, input: { value } } = this;
-    show(this.button, hasRepeatLevel(app) || app.pulse.cluster === null);
     show(this.hint, app.kept.is_there && !app.kept.items.has(HINT_SEEN) && SLACK_EMPHASIS.test(value) && !value.includes('`'));
     const text = this.isOn && value.trim() !== '' ? value : '';
     if (text === this.text) return;

@@ -2,7 +2,6 @@
 
 import { h, say, set, show } from '../dom.js';
 import { download } from '../files.js';
-import { hasImportLevel } from '../levels.js';
 import { size } from '../text.js';
 import { reason, t } from '../words.js';
 
@@ -22,7 +21,7 @@ export class ExportPanel {
   }
 
   update() {
-    show(this.element, hasImportLevel(this.app));
+    show(this.element, this.app.has_session);
     say(this.button, t(this.running ? 'cancel' : 'export.start'));
   }
 

@@ -1,7 +1,6 @@
 // The base of the Threads and Activity views: a list of messages from all conversations, newest first.
 
 import { h, icon, say, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
 import { deletedText, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -59,8 +58,9 @@ export class Feed {
 
   update() {
     if (this.isShown) return;
-    const isReady = hasFollowLevel(this.app);
-    this.showNote(t(this.app.snapshots.shown ? 'snapshot.offline' : isReady || !this.app.pulse.cluster ? 'loading' : 'error.upgrade_under_way'));
+    // A feed needs the additions and the followed threads, which start loading with the first cluster status.
+    const isReady = this.app.has_session && this.app.activity.isStarted;
+    this.showNote(t(this.app.snapshots.shown ? 'snapshot.offline' : 'loading'));
     this.isShown = isReady;
     if (isReady) this.loading = this.load(null);
   }

@@ -49,7 +49,7 @@ class Finder {
     this.chosen = 0;
     /** To whom one writes at once, where these are several; null for one conversation. @type {Map<string, any> | null} */
     this.picked = null;
-    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.team.is_there || app.team.is_guest || Boolean(onForward), onclick: () => this.pickSeveral() }, t('find.several'));
+    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.has_session || app.team.is_guest || Boolean(onForward), onclick: () => this.pickSeveral() }, t('find.several'));
     this.picks = h('div', { class: 'picks', role: 'group', 'aria-label': t('find.picked') });
     this.write = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'finder-write', hidden: true, onclick: () => this.writeToPicked() });
     this.list = h('ul', { class: 'people finder-list', role: 'listbox', id: 'finder-list', 'aria-label': t('find.list') });
@@ -193,7 +193,7 @@ class Finder {
   /** Nobody twice; and oneself for notes alone, where the nodes take them. */
   isOffered(name, me) {
     if (this.picked?.has(`@${name}`)) return false;
-    return name !== me || (this.app.team.is_there && this.picked === null);
+    return name !== me || (this.app.has_session && this.picked === null);
   }
 
   pickSeveral() {

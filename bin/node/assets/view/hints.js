@@ -77,7 +77,7 @@ export class Hints {
   suggestCommands(typed) {
     const { commands, composer } = this.runner;
     const prefix = COMMAND_PREFIX.exec(typed)?.[1].toLowerCase();
-    if (prefix === undefined || composer.editing !== null || !commands.isSupported) return;
+    if (prefix === undefined || composer.editing !== null) return;
     this.length = typed.length;
     const make = ({ name, bot, description }) => ({ text: `/${name} `, sign: bot && avatar(bot, { called: this.app.people.called(bot), size: 'tiny' }), name: `/${name}`, note: visible(description ?? '') });
     const load = async () => (prefix === '' || commands.known === null ? commands.load() : commands.loading);

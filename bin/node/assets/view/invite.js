@@ -1,7 +1,6 @@
 // The dialog that invites members and guests, by link or by e-mail, and lists the active invites.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasGuestLevel } from '../levels.js';
 import { loadPages } from '../pagination.js';
 import { matchesChannel } from '../switcher.js';
 import { visible } from '../text.js';
@@ -50,7 +49,7 @@ class InviteDialog {
       'form',
       { class: 'invite-form', onsubmit: (event) => this.submit(event) },
       ...this.ways.elements,
-      h('div', { class: 'two' }, hasGuestLevel(app) && field(t('invite.role'), this.role), field(t('invite.lasts'), this.days)),
+      h('div', { class: 'two' }, field(t('invite.role'), this.role), field(t('invite.lasts'), this.days)),
       this.for_guests,
       h('fieldset', { class: 'field' }, h('legend', {}, t('invite.channels')), this.filter, this.channels),
       this.error,

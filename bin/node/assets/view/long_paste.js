@@ -27,7 +27,7 @@ export class LongPaste {
   pasted(pasted) {
     // A text area normalizes line ends.
     const text = pasted.replace(/\r\n?/g, '\n');
-    if (this.composer.app.files.can && (text.length > LONG_CHARS || text.split('\n').length > LONG_LINES)) this.text = text;
+    if (text.length > LONG_CHARS || text.split('\n').length > LONG_LINES) this.text = text;
   }
 
   update(text = this.text) {

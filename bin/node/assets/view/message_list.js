@@ -1,7 +1,6 @@
 // The list of messages in a conversation, a thread, or a card of Unreads or Threads: its rows, their toolbar, its keys and copying.
 
 import { h, reconcile } from '../dom.js';
-import { hasLevel18 } from '../levels.js';
 import { t } from '../words.js';
 import { Actions } from './actions.js';
 import { rights } from './acts.js';
@@ -25,7 +24,7 @@ export class MessageList {
     this.label = label;
     this.composer = composer;
     // A reply that was also sent to the conversation is marked in the list that shows it.
-    const unread = (/** @type {any} */ message) => (message.thread && (is_thread || message.thread_only) && hasLevel18(app) ? on.unreadReply : on.unread)(message);
+    const unread = (/** @type {any} */ message) => (message.thread && (is_thread || message.thread_only) ? on.unreadReply : on.unread)(message);
     /** @type {Record<string, any>} */
     this.on = { ...on, unread, pick: () => this.actions.react() };
     this.list = h('ol', { class: 'items', oncopy: (/** @type {ClipboardEvent} */ event) => this.copy(event) });

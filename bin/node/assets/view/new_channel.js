@@ -1,7 +1,6 @@
 // The dialog that creates a channel. Text that is not a valid name becomes its title, and a node derives the name.
 
 import { h, say } from '../dom.js';
-import { hasNoticesLevel } from '../levels.js';
 import { wellFormed } from '../text.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
@@ -20,13 +19,13 @@ const PREVIEW_MS = 200;
  */
 async function namesFor(app, typed) {
   const text = wellFormed(typed).trim().replace(/^#/, '');
-  if (text === '' || NAME.test(text) || !hasNoticesLevel(app)) return { name: text, title: '' };
+  if (text === '' || NAME.test(text)) return { name: text, title: '' };
   return { name: (await app.get(`/v1/channel-name?title=${encodeURIComponent(text)}`)).name, title: text };
 }
 
 /** @param {App} app */
 export function openChannelDialog(app) {
-  const help = t(hasNoticesLevel(app) ? 'channel.title.note' : 'channel.name.note');
+  const help = t('channel.title.note');
   const preview = async (/** @type {string} */ typed) => {
     const names = input.value === typed && (await namesFor(app, typed).catch(() => null));
     if (input.value === typed) say(nameField.lastElementChild, names && names.name ? t('channel.address', names) : help);

@@ -3,7 +3,6 @@
 import { ApiError } from '../api.js';
 import { h, say, show } from '../dom.js';
 import { DAYS } from '../kept.js';
-import { hasLevel17, hasScheduleLevel } from '../levels.js';
 import { MINUTE_MS, daysLater, fullTime } from '../local_time.js';
 import { isSoundOn, playTone, setSound } from '../sound.js';
 import { visible } from '../text.js';
@@ -43,8 +42,7 @@ export class NotificationControls {
   update() {
     const { app } = this;
     const { items, is_there } = app.kept;
-    for (const element of [this.element, this.daysRow]) show(element, is_there && hasScheduleLevel(app));
-    show(this.level.parentElement, hasLevel17(app));
+    for (const element of [this.element, this.daysRow]) show(element, is_there);
     [this.level.value, this.sound.checked] = [app.kept.defaultLevel, isSoundOn()];
     const days = WEEK.flatMap((day) => {
       const value = items.get(`quiet:${DAYS[day]}`);

@@ -41,7 +41,7 @@ export function openJumpToDate(app, label, showMessage) {
   const date = field(t('older.day'), input('day', { type: 'date', value: today, min: '1970-01-02', max: today, 'data-testid': 'jump-day' }));
   const form = openForm({ title: t('older.date'), action: t('older.jump') }, [date], async ({ day }) => {
     const [before] = (await seek(app, `in:${label} before:${day}`, null, () => form.isConnected, 1)).items;
-    const first = async (/** @type {string} */ query) => (await app.get(`${address(label)}/messages?limit=1${app.api.is_rich ? '&collapsed=true' : ''}${query}`)).items[0];
+    const first = async (/** @type {string} */ query) => (await app.get(`${address(label)}/messages?limit=1&collapsed=true${query}`)).items[0];
     const message = (await first(`&after=${before?.seq ?? 0}`)) ?? (await first(''));
     if (message && form.isConnected) showMessage(message.seq);
   });

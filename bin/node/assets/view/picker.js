@@ -64,7 +64,7 @@ class Picker {
     this.status = h('p', { class: 'muted picker-status', role: 'status' });
     this.caption = h('p', { class: 'picker-caption', 'aria-hidden': 'true' });
     const add = () => (this.element.hidePopover(), openEmoji());
-    const addButton = this.custom?.can && !this.custom.app.team.is_guest && h('button', { type: 'button', class: 'link more-emoji', 'data-testid': 'emoji-add', onclick: add }, icon('plus', 16), t('emoji.own.add'));
+    const addButton = this.custom && !this.custom.app.team.is_guest && h('button', { type: 'button', class: 'link more-emoji', 'data-testid': 'emoji-add', onclick: add }, icon('plus', 16), t('emoji.own.add'));
     this.element = popover(
       anchor,
       { class: 'picker', role: 'dialog', 'aria-label': t('write.emoji'), 'data-testid': 'picker' },

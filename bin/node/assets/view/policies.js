@@ -8,7 +8,7 @@ import { affectedPeople } from './problems.js';
 import { RelayPanel } from './relay.js';
 
 /** @typedef {'require_second_factor' | 'password_login' | 'push' | 'push_text' | 'email' | 'email_text' | 'device_snapshots'} Switch */
-/** All are absent below feature level 12. @typedef {Partial<Record<Switch | 'sso_signup', boolean>> & {sso_group?: string}} Settings */
+/** @typedef {Partial<Record<Switch | 'sso_signup', boolean>> & {sso_group?: string}} Settings */
 
 /** The values that can lock people out, and so need a confirmation. @type {Settings} */
 const RISKY = { require_second_factor: true, password_login: false };
@@ -78,8 +78,7 @@ export class Policies {
   /** @param {Settings} settings */
   draw(settings) {
     this.settings = settings;
-    show(this.element, settings.push !== undefined);
-    show(this.devices, settings.device_snapshots !== undefined);
+    show(this.element, true);
     // Only a node with a relay reports these settings.
     show(this.email, settings.email !== undefined);
     if (settings.email !== undefined) this.relay.load();

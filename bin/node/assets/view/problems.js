@@ -28,7 +28,7 @@ export function showProblem(line, problem, cause) {
 }
 
 /**
- * Returns a sentence with the people who are in a state, or nothing. Older nodes lack the filter.
+ * Returns a sentence with the people who are in a state, or nothing.
  * @param {App} app
  * @param {string} state
  */

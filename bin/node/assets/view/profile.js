@@ -56,11 +56,9 @@ export class Profile {
   }
 
   update() {
-    const { store, people, talk } = this.app;
+    const { store, people } = this.app;
     // After a reload, the form is drawn before the profile has arrived. Saving it empty would clear that.
     if (!this.is_filled && people.isListed(store.me?.name ?? '')) this.fill();
-    this.details.update();
-    show(this.picture, talk.faces.can);
     show(this.none, Boolean(people.picture(store.me?.name ?? '')));
   }
 

@@ -1,7 +1,6 @@
 // The job title and the time zone of a profile.
 
-import { h, show } from '../dom.js';
-import { hasProfileLevel } from '../levels.js';
+import { h } from '../dom.js';
 import { locale, t } from '../words.js';
 import { field } from './forms.js';
 
@@ -36,12 +35,8 @@ export class ProfileDetails {
     [this.title.value, this.zone.value] = [job_title, time_zone];
   }
 
-  update() {
-    show(this.element, hasProfileLevel(this.app));
-  }
-
   /** The fields for `PATCH /v1/me`. */
   get values() {
-    return this.element.hidden ? {} : { job_title: this.title.value.trim(), time_zone: this.zone.value };
+    return { job_title: this.title.value.trim(), time_zone: this.zone.value };
   }
 }

@@ -1,7 +1,6 @@
 // Push notifications in the account settings: this device's state, and the account's devices.
 
 import { h, say, show } from '../dom.js';
-import { hasSignInLevel } from '../levels.js';
 import { needsHomeScreen } from '../push.js';
 import { t } from '../words.js';
 import { tellError } from './dialogs.js';
@@ -44,9 +43,8 @@ export class PushPanel {
   }
 
   update() {
-    const isOffered = hasSignInLevel(this.app);
-    show(this.element, isOffered);
-    if (!isOffered) return;
+    show(this.element, this.app.has_session);
+    if (!this.app.has_session) return;
     if (this.changes !== this.app.push.changes) this.load();
     this.render();
   }

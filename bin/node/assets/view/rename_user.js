@@ -1,7 +1,6 @@
 // The form with which an admin changes a username.
 
 import { h } from '../dom.js';
-import { hasLevel18 } from '../levels.js';
 import { t } from '../words.js';
 import { field, input, openForm } from './forms.js';
 
@@ -12,7 +11,7 @@ const NAME_CHARS_MAX = 32;
 /** @param {App} app @param {{name: string, bot?: boolean}} user */
 export function mayRename(app, user) {
   const isOwn = app.team.is_mine && user.name === app.store.me?.name;
-  return hasLevel18(app) && !user.bot && (isOwn || app.team.mayHelp(user));
+  return !user.bot && (isOwn || app.team.mayHelp(user));
 }
 
 /** @param {App} app @param {string} old @param {() => void} onDone */

@@ -27,7 +27,7 @@ export class Room {
     const line = (key, select) => h('label', { class: 'choice' }, h('span', {}, t(key)), select);
     this.element = h(
       'div',
-      { class: 'panel', hidden: true },
+      { class: 'panel' },
       h('p', {}, h('b', {}, t('room.title'))),
       this.used,
       this.warning,
@@ -41,8 +41,7 @@ export class Room {
   }
 
   async load() {
-    show(this.element, this.app.files.can);
-    if (this.app.files.can) await this.take(null);
+    await this.take(null);
   }
 
   async keep(retention) {

@@ -1,7 +1,6 @@
 // What holds for everybody: who may join, how soon a deleted text is gone from all disks, and how long messages stay.
 
 import { h, say, set, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
 import { maybe, t } from '../words.js';
 import { within } from './audit.js';
 import { tellError } from './dialogs.js';
@@ -69,7 +68,6 @@ export class Rules {
   }
 
   update() {
-    show(this.naming, hasFollowLevel(this.app));
     this.policies.update();
   }
 

@@ -2,7 +2,6 @@
 
 import { ApiError } from '../api.js';
 import { h } from '../dom.js';
-import { hasRepeatLevel } from '../levels.js';
 import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, zoneName } from '../local_time.js';
 import { parseReminder } from '../reminder_text.js';
 import { parseInvocation } from '../slash_commands.js';
@@ -39,7 +38,7 @@ export function openSchedule(app, draft) {
   fill();
   const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message }, draft.text);
   const every = select('every', ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]), draft.every);
-  const mayRepeat = kind === 'reminder' && hasRepeatLevel(app);
+  const mayRepeat = kind === 'reminder';
   const fields = [
     ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
     field(t('scheduled.when'), preset, zoneName()),

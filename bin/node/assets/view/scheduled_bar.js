@@ -1,7 +1,6 @@
 // The user's scheduled messages for the open conversation, above its message box.
 
 import { h, icon, reconcile, say, show } from '../dom.js';
-import { hasRepeatLevel } from '../levels.js';
 import { fullTime } from '../local_time.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -27,7 +26,7 @@ export class ScheduledBar {
     show(this.element, items.length > 0);
     show(this.more, items.length > ROWS_MAX);
     say(this.more, items.length > ROWS_MAX ? t('scheduled.all', { count: items.length }) : '');
-    reconcile(this.list, items.slice(0, ROWS_MAX), (item) => JSON.stringify([item, hasRepeatLevel(app)]), (item) => this.row(item), () => {});
+    reconcile(this.list, items.slice(0, ROWS_MAX), (item) => JSON.stringify(item), (item) => this.row(item), () => {});
   }
 
   /** @param {import('../scheduled.js').Item} item */
@@ -39,7 +38,7 @@ export class ScheduledBar {
       icon('clock', 16),
       h('span', {}, h('time', { datetime: item.at }, fullTime(item.at)), h('bdi', { class: 'muted' }, visible(item.text.replace(/\s+/g, ' ')))),
       button('scheduled-edit', t('scheduled.edit'), () => openSchedule(app, item)),
-      hasRepeatLevel(app) && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)),
+      button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)),
     );
   }
 }

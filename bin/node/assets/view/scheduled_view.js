@@ -1,7 +1,6 @@
 // The list of scheduled messages and reminders. Activity shows those that have ended in the same way.
 
 import { h, icon, reconcile, set, show } from '../dom.js';
-import { hasRepeatLevel } from '../levels.js';
 import { fullTime } from '../local_time.js';
 import { messagePath } from '../route.js';
 import { visible } from '../text.js';
@@ -48,7 +47,7 @@ export class ScheduledView {
 /** @param {App} app @param {HTMLElement} list @param {Item[]} items */
 export function showItems(app, list, items) {
   const { unread } = app.scheduled;
-  const key = (/** @type {Item} */ item) => JSON.stringify([item, hasRepeatLevel(app), item.message && app.previews.get(item.message)?.text]);
+  const key = (/** @type {Item} */ item) => JSON.stringify([item, item.message && app.previews.get(item.message)?.text]);
   show(list, items.length > 0);
   reconcile(list, items, key, (item) => card(app, item), (element, item) => set(element, 'data-unread', Number(unread.includes(item))));
 }
@@ -69,6 +68,6 @@ function card(app, item) {
     problem && h('p', { class: 'error' }, problem),
     text && h('p', { class: 'scheduled-text', dir: 'auto' }, text.split('\n').map(visible).join('\n')),
     message && (original && !original.deleted ? messagePreview(app, original) : h('a', { href: messagePath(message) }, t('scheduled.open'))),
-    h('div', { class: 'acts' }, to && hasRepeatLevel(app) && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)), button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () => openSchedule(app, item)), button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove)),
+    h('div', { class: 'acts' }, to && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)), button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () => openSchedule(app, item)), button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove)),
   );
 }

@@ -1,7 +1,6 @@
 // The account settings' Security panel: two-factor authentication, and the link to the single sign-on provider.
 
 import { h, say, set, show } from '../dom.js';
-import { hasSignInLevel } from '../levels.js';
 import { t } from '../words.js';
 import { showResets } from './account_notices.js';
 import { openDeleteAccount } from './delete_account.js';
@@ -62,7 +61,7 @@ export class SecurityPanel {
   update() {
     const { app } = this;
     const { security, provider } = app.auth;
-    if (hasSignInLevel(app) && !this.isLoaded) this.load();
+    if (app.has_session && !this.isLoaded) this.load();
     show(this.element, security !== null);
     showResets(this.resets, security?.resets ?? []);
     show(this.history, Boolean(security?.resets?.length));

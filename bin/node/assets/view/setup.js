@@ -1,7 +1,6 @@
 // The set-up of a new team: its name, who can join, a default channel, and link previews.
 
 import { h } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
 import { openNextSteps } from './onboarding.js';
@@ -32,7 +31,7 @@ export async function openSetup(app) {
       const registration = new FormData(form).get('registration');
       await app.team.set({
         registration,
-        ...(hasFollowLevel(app) && { name: name.value.trim() }),
+        name: name.value.trim(),
         ...(previews?.checked && { link_previews: 'public' }),
       });
       if (general.checked) await makeDefaultChannel(app);

@@ -6,9 +6,8 @@ import { closeConversation, isHidden, mayClose } from '../closing.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { helpUrl } from '../help.js';
 import { labelOf } from '../drafts.js';
-import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { path } from '../route.js';
-import { isServed, isWhole, standsHow } from '../standing.js';
+import { isWhole, standsHow } from '../standing.js';
 import { visible } from '../text.js';
 import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
@@ -206,8 +205,6 @@ export class Sidebar {
     const mentions = activityCount(app);
     for (const [name, unread, urgent] of [['unreads', items.filter((one) => hasNews(app, one)).length, 0], ['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['drafts', draftKeys(app).length, 0], ['scheduled', 0, 0]]) {
       const { link, badge } = this.feeds[name];
-      // Shown before the level is known, so that the rows below do not move.
-      show(link, name === 'drafts' || (name === 'scheduled' ? hasScheduleLevel : hasFollowLevel)(app) || app.pulse.cluster === null);
       set(link, 'aria-current', app.route.view === name ? 'page' : null);
       set(link, 'data-unread', unread);
       set(link, 'data-called', urgent > 0);
@@ -274,7 +271,7 @@ export class Sidebar {
       this.sign.replaceChildren(avatar(name, { called, has_presence: true }));
     }
     say(this.who, visible(app.people.called(name)));
-    show(this.pause, hasScheduleLevel(app));
+    show(this.pause, app.has_session);
     set(this.pause, 'title', pauseText(app, name) || t('controls.pause'));
     const is_paused = pauseText(app, name) !== '';
     if (this.pause.classList.contains('paused') !== is_paused) this.pause.replaceChildren(icon(is_paused ? 'mute' : 'bell'));
@@ -284,12 +281,12 @@ export class Sidebar {
     const { until } = app.guests;
     say(this.until, until ? t('guest.until', { time: time(until) }) : '');
     show(this.until, Boolean(until));
-    show(this.saved, app.talk.can('saved'));
+    show(this.saved, app.has_session);
     set(this.look, 'aria-current', app.route.view === 'team' ? 'page' : null);
     set(this.me, 'title', t('side.account', { name }));
     set(this.me, 'aria-current', app.route.view === 'account' ? 'page' : null);
     set(this.cluster, 'aria-current', app.route.view === 'cluster' ? 'page' : null);
-    const is_lost = app.pulse.is_unheard || (cluster !== null && !isServed(cluster));
+    const is_lost = app.pulse.is_unheard || (cluster !== null && !cluster.serves);
     set(this.cluster, 'data-state', is_lost ? 'lost' : cluster === null || isWhole(cluster) ? 'good' : 'edge');
     set(this.cluster, 'title', cluster === null ? t('cluster.title') : t('cluster.how', { how: standsHow(cluster) }));
   }

@@ -1,7 +1,6 @@
 // The switch that keeps recent messages on this device.
 
 import { h, say, show } from '../dom.js';
-import { hasLevel18 } from '../levels.js';
 import { t } from '../words.js';
 
 export class SnapshotChoice {
@@ -17,7 +16,7 @@ export class SnapshotChoice {
 
   update() {
     const { snapshots, team } = this.app;
-    show(this.element, snapshots.shown !== null || (hasLevel18(this.app) && !team.is_guest));
+    show(this.element, !team.is_guest);
     this.box.checked = snapshots.isOn();
     say(this.note, t(snapshots.policy?.allowed === false ? 'snapshot.forbidden' : 'snapshot.text'));
   }

@@ -67,7 +67,7 @@ export class Beginnings {
   /** Only who may invite is shown that way. */
   update() {
     const { team, kept } = this.app;
-    show(this.setup, team.is_there && team.role === 'owner' && kept.is_there && !kept.items.has(SET_UP));
+    show(this.setup, team.role === 'owner' && kept.is_there && !kept.items.has(SET_UP));
     show(this.invite, team.is_mine);
     for (const button of [this.create, this.browse]) show(button, !team.is_guest);
     show(this.next, team.role === 'owner' && kept.items.has(SET_UP));

@@ -1,7 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasLevel19, hasProfileLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
+import { hasLevel19 } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -68,7 +68,6 @@ export class TeamView {
     const { is_mine } = this.app.team;
     for (const part of [this.body, this.invite]) show(part, is_mine);
     show(this.none, !is_mine);
-    for (const { name, element } of this.tabs) show(element, ({ integrations: hasBotsLevel, groups: hasScheduleLevel })[name]?.(this.app) ?? true);
     for (const { name, element } of this.tabs) set(element, 'aria-selected', String(name === this.tab));
     for (const [name, part] of Object.entries(this.parts)) show(part.element, name === this.tab);
     if (is_mine && !this.is_shown) {
@@ -121,8 +120,7 @@ class People {
 
   async load(after = null) {
     const typed = this.filter.value.trim().toLowerCase().replace(/^@/, '');
-    const bare = typed.replace(/[^a-z0-9._-]/g, '');
-    const query = typed && hasFollowLevel(this.app) ? `q=${encodeURIComponent(typed)}` : `match=${encodeURIComponent(bare ? `*${bare}*` : '*')}`;
+    const query = typed ? `q=${encodeURIComponent(typed)}` : 'match=*';
     const chosen = this.choices.map(({ name, value }) => value && `&${name}=${value}`).join('');
     const turn = (this.turn += 1);
     this.version = this.app.members_version;
@@ -140,12 +138,12 @@ class People {
 
   update() {
     if (this.version !== this.app.members_version) this.load();
-    for (const choice of this.choices) show(choice, hasProfileLevel(this.app));
-    if (this.has_email !== this.app.email.isAvailable) this.draw();
+    if (this.has_email !== this.app.email.isAvailable || this.receives_links !== this.app.team.receivesResetLinks) this.draw();
   }
 
   draw() {
     this.has_email = this.app.email.isAvailable;
+    this.receives_links = this.app.team.receivesResetLinks;
     const shown = this.items.filter((one) => !one.deleted);
     reconcile(this.list, shown, (item) => item.name, (item) => this.make(item), (row, item) => this.fill(row, item));
     show(this.more, Boolean(this.next));
@@ -195,7 +193,6 @@ class People {
     say(parts.hidden, t('hidden.count', { n: item.hidden_channels ?? 0 }));
     show(parts.hidden, item.hidden_channels > 0);
     parts.hidden.onclick = () => this.act(() => offerToLeaveHidden(this.app, item));
-    show(parts.role.querySelector('[value="guest"]'), hasGuestLevel(this.app));
     const has_ended = Date.parse(item.until) <= this.app.clock.now();
     say(parts.until, item.until ? t(has_ended ? 'guest.over' : 'guest.until', { time: time(item.until) }) : '');
     show(parts.end, may_help && item.role === 'guest' && !has_ended);
@@ -207,7 +204,7 @@ class People {
     const has_sign_in = !is_suspended && !item.bot && !item.unclaimed;
     show(parts.claim, team.mayIssueClaimLink(item));
     show(parts.reset, may_help && has_sign_in && (team.receivesResetLinks || this.has_email));
-    show(parts.totp, may_help && has_sign_in && hasSignInLevel(this.app) && (item.second_factor === true || !hasProfileLevel(this.app)));
+    show(parts.totp, may_help && has_sign_in && item.second_factor === true);
     show(parts.suspend, may_help);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
     // A guest whose access has ended can return only with another end date.

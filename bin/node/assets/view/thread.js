@@ -2,7 +2,6 @@
 
 import { lastOwn } from '../conversation.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
 import { path } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -70,22 +69,22 @@ export class ThreadView {
       set(this.close, 'href', path(label));
     }
     this.reader.follow(`${label}/${seq}`, 'reply');
-    const { may_write, may_start, may_follow } = rights(app, label);
+    const { may_write, may_start, may_act } = rights(app, label);
     const name = visible(app.placeName(label));
     const is_shown = may_write && root !== undefined;
     const appears = is_shown && (is_other || this.composer.element.hidden);
     say(this.under, name);
     say(this.also_text, t(name.startsWith('#') ? 'thread.also' : 'thread.also.direct', { name }));
-    show(this.also_row, hasFollowLevel(app) && may_start);
+    show(this.also_row, may_start);
     this.also.checked &&= may_start;
     show(this.composer.element, is_shown);
-    show(this.follow, may_follow && root !== undefined);
+    show(this.follow, may_act && root !== undefined);
     set(this.follow, 'aria-pressed', String(app.followed.get(label, seq) !== undefined));
     this.composer.update();
     this.ephemeral.update(label, seq);
     this.missed.update(label, seq);
     this.guests.update(label);
-    this.reader.update(app.followed.isLoaded || !hasFollowLevel(app), (marker) => this.draw(thread, marker));
+    this.reader.update(app.followed.isLoaded, (marker) => this.draw(thread, marker));
     if (appears) this.composer.focus();
   }
 
@@ -104,7 +103,7 @@ export class ThreadView {
   }
 
   get is_thread_only() {
-    return hasFollowLevel(this.app) && !this.also.checked;
+    return !this.also.checked;
   }
 
   /** The message that a reply answers: the root or, if that was deleted, the last reply. */

@@ -1,7 +1,6 @@
 // API tokens: the panel in the account settings, and the parts that it shares with the admins' list of bots.
 
 import { h, show } from '../dom.js';
-import { hasBotsLevel } from '../levels.js';
 import { loadPages } from '../pagination.js';
 import { t } from '../words.js';
 import { confirm } from './dialogs.js';
@@ -97,9 +96,9 @@ export class TokenPanel {
   }
 
   update() {
-    const isSupported = hasBotsLevel(this.app) && !this.app.team.is_guest;
-    show(this.element, isSupported);
-    if (isSupported && !this.isLoaded) this.load();
+    const isOffered = this.app.has_session && !this.app.team.is_guest;
+    show(this.element, isOffered);
+    if (isOffered && !this.isLoaded) this.load();
   }
 
   async load() {

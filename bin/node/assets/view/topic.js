@@ -1,6 +1,5 @@
 // The line under a conversation's title, with the links in its topic. A node finds them, as it does in messages.
 
-import { hasRepeatLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { renderTree } from './rich.js';
 
@@ -18,7 +17,7 @@ export class TopicLine {
   /** @param {string} facts the text before the topic @param {string} [topic] */
   async show(facts, topic = '') {
     const { app, element } = this;
-    const mayHaveLink = /:\/\/|www\./i.test(topic) && hasRepeatLevel(app);
+    const mayHaveLink = /:\/\/|www\./i.test(topic) && app.has_session;
     const key = JSON.stringify([facts, topic, mayHaveLink]);
     if (key === this.key) return;
     this.key = key;

@@ -40,7 +40,6 @@ export class Tray {
   /** @param {Iterable<File>} files */
   add(files) {
     if (this.element.hidden) return this.app.toast(t('write.editing.files'));
-    if (!this.app.files.can) return this.app.toast(t('file.level'));
     if (!this.app.files.add(this.draft, files)) this.app.toast(t('file.many', { n: FILES_MAX }));
   }
 
@@ -55,7 +54,7 @@ export class Tray {
 
   /** Takes what is dropped there. @param {any} place */
   catch(place) {
-    const isOver = (event) => event.dataTransfer?.types.some((kind) => /^files$/i.test(kind)) && this.app.files.can && this.draft !== '';
+    const isOver = (event) => event.dataTransfer?.types.some((kind) => /^files$/i.test(kind)) && this.draft !== '';
     const mark = (is_over) => place.classList.toggle('dropping', is_over);
     place.addEventListener('dragover', (event) => {
       if (!isOver(event)) return;
@@ -81,7 +80,6 @@ export class Tray {
 
   update() {
     const { uploads } = this;
-    show(this.button, this.app.files.can);
     show(this.list, uploads.length > 0);
     reconcile(this.list, uploads, ({ key }) => String(key), (upload) => this.make(upload), fill);
   }

@@ -1,7 +1,6 @@
 // The undo period: the list of pending actions, its setting, and what confirmations say about it.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasUndoLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
 import { kept, within } from './audit.js';
@@ -37,7 +36,7 @@ function date(time) {
  * @param {string} delayed the text for one that waits for the undo period
  */
 export async function consequences(app, permanent, delayed) {
-  const periods = hasUndoLevel(app) && (await app.get('/v1/undo?limit=1').catch(() => null));
+  const periods = app.has_session && (await app.get('/v1/undo?limit=1').catch(() => null));
   if (!periods) return permanent;
   const until = Date.now() + periods.undo_within * 1_000;
   const text = periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })} ${t('undo.where')}` : permanent;

@@ -73,7 +73,7 @@ export class UnreadsView {
     if (group.key === key || group.isLoading || app.snapshots.shown) return;
     Object.assign(group, { key, isLoading: true });
     try {
-      const page = await app.store.cache.loadPage(app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app)));
+      const page = await app.store.cache.loadPage(app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}&collapsed=true`, followedByEvents(app)));
       app.people.hear(page.items);
       const upto = page.more_after ? page.items.at(-1).seq : Math.max(last_seq, page.items.at(-1)?.seq ?? 0);
       Object.assign(group, { items: page.items, upto, hasMore: page.more_after, error: '' });

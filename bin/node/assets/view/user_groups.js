@@ -1,7 +1,6 @@
 // The team page's list of user groups.
 
 import { h } from '../dom.js';
-import { hasLevel17 } from '../levels.js';
 import { t } from '../words.js';
 import { confirm } from './dialogs.js';
 import { button, field, input, openForm, showRows } from './forms.js';
@@ -38,31 +37,18 @@ export class UserGroupsPanel {
   /** @param {string} name empty for a new group */
   edit(name) {
     const { api, userGroups } = this.app;
-    let group = userGroups.items.find((it) => it.name === name);
-    const nameInput = input('name', { maxlength: '33', placeholder: 'oncall' });
+    const group = userGroups.items.find((it) => it.name === name);
     const fields = [
-      ...(group ? [] : [field(t('groups.name'), nameInput)]),
+      ...(group ? [] : [field(t('groups.name'), input('name', { maxlength: '33', placeholder: 'oncall' }))]),
       field(t('talk.members'), h('textarea', { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' }, group?.users.join(', ')), t('groups.members.note')),
       field(t('groups.bot'), input('bot', { required: false, value: group?.bot }), t('groups.bot.note')),
     ];
     openForm({ title: group ? `@${name}` : t('groups.create'), action: t('channel.save') }, fields, async (values) => {
       const users = values.users.split(/[\s,]+/).filter(Boolean);
-      if (hasLevel17(this.app)) {
-        const change = { ...(users.join() !== group?.users.join() && { users }), ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }) };
-        if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
-        else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);
-        await this.load();
-        return;
-      }
-      // Older nodes need two requests. After an unknown bot, the next attempt finds the group created.
-      if (!group) group = await api.post('/v1/usergroups', { name: values.name, users });
-      else if (users.join() !== group.users.join()) group = await api.call('PUT', `/v1/usergroups/${group.name}/members`, { users });
-      nameInput.readOnly = true;
-      try {
-        if (values.bot !== (group?.bot ?? '')) await api.call('PUT', `/v1/usergroups/${group?.name}/bot`, { bot: values.bot || null });
-      } finally {
-        await this.load();
-      }
+      const change = { ...(users.join() !== group?.users.join() && { users }), ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }) };
+      if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
+      else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);
+      await this.load();
     });
   }
 

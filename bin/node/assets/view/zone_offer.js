@@ -1,7 +1,6 @@
 // Offers the browser's time zone once to a user whose profile has none.
 
 import { h, say, show } from '../dom.js';
-import { hasProfileLevel } from '../levels.js';
 import { t } from '../words.js';
 import { button } from './forms.js';
 
@@ -25,7 +24,7 @@ export class ZoneOffer {
     const me = store.me?.name ?? '';
     // Browsers that hide the user's zone report UTC.
     const isKnown = /^(?!Etc)\w+\//.test(this.zone);
-    show(this.element, isKnown && hasProfileLevel(this.app) && kept.is_there && !kept.items.has(ANSWERED) && people.isListed(me) && !people.known.get(me)?.time_zone);
+    show(this.element, isKnown && kept.is_there && !kept.items.has(ANSWERED) && people.isListed(me) && !people.known.get(me)?.time_zone);
     if (!this.element.hidden) say(this.text, t('zone.offer', { zone: this.zone.replaceAll('_', ' ') }));
   }
 }

@@ -26,7 +26,6 @@ export const CLUSTER = {
   'cluster.offsite_none': 'Noch keins',
   'cluster.offsite_now': 'Gerade eben',
   'cluster.disks': { one: 'auf {n} Platte', other: 'auf {n} Platten' },
-  'cluster.unknown': 'unbekannt',
   'cluster.none': 'keiner',
   'cluster.node': 'Knoten {id}',
   'cluster.used': '{what} (verbunden)',

@@ -292,7 +292,6 @@ export const TEAM = {
   'channel.convert.ask': '{name} privat machen?',
   'channel.convert.text': 'Nur Mitglieder können den Kanal dann finden und lesen. Bots, die nicht von einem Mitglied verwaltet werden, verlassen ihn. Er kann nicht wieder öffentlich werden.',
   'channel.convert.invites': 'Bestehende Einladungslinks fügen dann niemanden mehr hinzu.',
-  'channel.convert.old_invites': 'Bestehende Einladungslinks fügen weiterhin Personen hinzu, weil das Upgrade nicht abgeschlossen ist. Widerrufe sie unter „Personen einladen“.',
   'channel.unavailable': '{name} ist nicht mehr verfügbar.',
   'audit.make_private': '{by} hat {channel} privat gemacht',
   'error.channel_differs': 'Dieser Name gehört jetzt zu einem anderen Kanal. Es wurde nichts geändert.',

@@ -6,7 +6,6 @@ export const ATTACHMENTS = {
   'file.drop': 'Remove {name}',
   'file.going': '{n} % of {size}',
   'file.waits': 'Will be sent when the upload finishes.',
-  'file.level': 'Attachments are unavailable until all nodes are upgraded.',
   'file.many': 'You can attach up to {n} files.',
   'file.open': 'Open {name}',
   'file.save': 'Download {name}',

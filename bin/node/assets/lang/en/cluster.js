@@ -26,7 +26,6 @@ export const CLUSTER = {
   'cluster.offsite_none': 'None yet',
   'cluster.offsite_now': 'Just now',
   'cluster.disks': { one: 'on {n} disk', other: 'on {n} disks' },
-  'cluster.unknown': 'unknown',
   'cluster.none': 'none',
   'cluster.node': 'node {id}',
   'cluster.used': '{what} (connected)',

@@ -292,7 +292,6 @@ export const TEAM = {
   'channel.convert.ask': 'Make {name} private?',
   'channel.convert.text': 'Only its members will be able to find and read it. Bots whose manager is not a member leave. It cannot be made public again.',
   'channel.convert.invites': 'Existing invite links will no longer add people to it.',
-  'channel.convert.old_invites': 'Existing invite links will still add people to it, because the upgrade is not finished. Revoke them under “Invite people”.',
   'channel.unavailable': '{name} is no longer available.',
   'audit.make_private': '{by} made {channel} private',
   'error.channel_differs': 'This name now belongs to another channel. Nothing was changed.',
