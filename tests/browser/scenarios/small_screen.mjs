@@ -98,7 +98,7 @@ async function media(ann) {
   const video = clip.locator("video");
   await eventually("it plays", () => video.evaluate((it) => it.currentTime > 0));
   assert.deepEqual(await video.evaluate((it) => [it.src.includes("ticket="), it.seekable.end(0) === it.duration]), [true, true], "it is streamed, and can seek");
-  const table = await send([["sizes.csv", "text/csv", Buffer.from("Gr\xf6\xdfe;1", "latin1")]], "A table");
+  const table = await send([["sizes.csv", "text/csv", Buffer.from("\ufeffGr\xf6\xdfe;1", "utf16le")]], "A table");
   await table.getByTestId("file-excerpt").getByText("Größe").waitFor();
 }
 

@@ -43,9 +43,10 @@ test("a node's error is shown without Markdown", () => {
 
 test("a text file is readable or has no preview", () => {
   const decoded = (bytes) => decodeText(Buffer.from(bytes, "latin1"));
-  assert.equal(decoded("Gr\xf6\xdfe;5 \xb5m"), "Größe;5 µm");
+  assert.equal(decoded("\xef\xbb\xbfGr"), "Gr");
   assert.equal(decoded("Gr\xc3\xb6\xc3"), "Grö");
   assert.equal(decoded("\xff\xfeG\0r\0"), "Gr");
-  // Windows-1251, Shift JIS, Windows-1250, and UTF-16 without its mark.
-  for (const bytes of ["\xd0\xe0\xe7\xec\xe5\xf0", "\x83\x54\x83\x43\x83\x59", "b\xb3\xb9d", "G\0r\0"]) assert.equal(decoded(bytes), null, bytes);
+  assert.equal(decoded("\xfe\xff\0G\0r"), "Gr");
+  // Windows-1252, Windows-1251, Shift JIS, Windows-1250, and UTF-16 without its mark.
+  for (const bytes of ["Gr\xf6\xdfe;5 \xb5m", "\xd0\xe0\xe7\xec\xe5\xf0", "\x83\x54\x83\x43\x83\x59", "b\xb3\xb9d", "G\0r\0"]) assert.equal(decoded(bytes), null, bytes);
 });
