@@ -5,14 +5,9 @@
 //! listed for `/assets/`.
 //!
 //! Each module becomes a function that returns its exports, in dependency order. Only the import and export forms
-//! that the web client uses are supported; any other is reported with its line number. Comments that start a line are
-//! left out.
-//!
-//! A module's exports become top-level constants if their names are free, so that its imports need no code. This saves
-//! 5 KB after compression.
+//! that the web client uses are supported; any other is reported with its line number. Indentation, inline types and the
+//! comments that start a line are left out.
 
-#[path = "build/spaces.rs"]
-mod spaces;
 #[path = "build/template_literals.rs"]
 mod template_literals;
 
@@ -34,8 +29,6 @@ const STYLE: &str = "<link rel=\"stylesheet\" href=\"/assets/style.css\">";
 const LAST_PLACEHOLDER: &str = "{{page}}";
 /// The level for both formats. Above it, Brotli would slow every build down.
 const COMPRESSION_LEVEL: u8 = 9;
-/// Exported names that would hide a browser's global from other modules. The `pace` scenario finds new ones.
-const BROWSER_GLOBALS: [&str; 1] = ["confirm"];
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed=../assets");
@@ -43,31 +36,21 @@ fn main() -> Result<()> {
     let read = |name: &str| {
         fs::read_to_string(assets.join(name)).map_err(|error| format!("assets/{name}: {error}"))
     };
-    let mut modules = Modules {
-        read: &read,
-        state: BTreeMap::new(),
-        top_level: BTreeMap::new(),
-        bundle: String::new(),
-    };
+    let mut modules = Modules { read: &read, state: BTreeMap::new(), bundle: String::new() };
     modules.add(MAIN)?;
     let index = read("index.html")?;
     let page = inline(
         &index,
         SCRIPT,
         "script type=\"module\"",
-        &compact(&modules.bundle, spaces::SCRIPT_SEPARATORS),
+        &without_inline_types(&without_empty_lines(&modules.bundle)),
     )?;
     let files = list(assets, "")?;
     let mut styles = read("style.css")?;
     for name in files.iter().filter(|name| name.starts_with("styles/")) {
         styles.push_str(&read(name)?);
     }
-    let page = inline(
-        &page,
-        STYLE,
-        "style",
-        &compact(&without_comments(&styles), spaces::STYLE_SEPARATORS),
-    )?;
+    let page = inline(&page, STYLE, "style", &without_empty_lines(&without_comments(&styles)))?;
     let last = page.find(LAST_PLACEHOLDER).ok_or("assets/index.html lacks {{page}}")?;
     let end = page.get(last..).and_then(|rest| rest.find('\n')).ok_or("{{page}} has a line")?;
     let (head, rest) = page.split_at(last + end + 1);
@@ -160,8 +143,6 @@ struct Modules<'a> {
     read: &'a dyn Fn(&str) -> std::result::Result<String, String>,
     /// True once a module is bundled, false while its imports are being processed.
     state: BTreeMap<String, bool>,
-    /// The module of each top-level constant.
-    top_level: BTreeMap<String, String>,
     bundle: String,
 }
 
@@ -198,11 +179,7 @@ impl Modules<'_> {
                 let (names, from) = import(&statement).ok_or_else(unsupported)?;
                 let from = resolve(name, from);
                 self.add(&from)?;
-                let is_scoped = |name: &&str| self.top_level.get(*name) != Some(&from);
-                let scoped: Vec<&str> = names.into_iter().filter(is_scoped).collect();
-                if !scoped.is_empty() {
-                    body.push_str(&format!("const {{{}}} = {};\n", scoped.join(","), scope(&from)));
-                }
+                body.push_str(&format!("const {{{}}} = {};\n", names.join(","), scope(&from)));
             } else if let Some(declared) = line.strip_prefix("export ") {
                 exports.push(export(declared).ok_or_else(unsupported)?.to_owned());
                 body.push_str(declared);
@@ -212,23 +189,12 @@ impl Modules<'_> {
                 body.push('\n');
             }
         }
-        let (target, exports) = (self.declare(name, &exports), exports.join(","));
+        let (target, exports) = (scope(name), exports.join(","));
         self.bundle.push_str(&format!(
             "const {target} = (() => {{\n{body}return {{{exports}}};\n}})();\n"
         ));
         self.state.insert(name.to_owned(), true);
         Ok(())
-    }
-
-    /// Returns the pattern that receives a module's exports. Those whose names are not free stay in its scope object.
-    fn declare(&mut self, module: &str, exports: &[String]) -> String {
-        let is_free =
-            |name: &&str| !self.top_level.contains_key(*name) && !BROWSER_GLOBALS.contains(name);
-        let free: Vec<&str> = exports.iter().map(String::as_str).filter(is_free).collect();
-        self.top_level.extend(free.iter().map(|name| ((*name).to_owned(), module.to_owned())));
-        let rest = (free.len() < exports.len()).then(|| format!("...{}", scope(module)));
-        let parts: Vec<&str> = free.into_iter().chain(rest.as_deref()).collect();
-        format!("{{{}}}", parts.join(","))
     }
 }
 
@@ -251,22 +217,21 @@ fn without_comments(text: &str) -> String {
     code
 }
 
-/// Removes empty lines, inline types, and the line breaks after `;`, `{`, `,` and `(`, which cannot end a statement by
-/// themselves. A line that may end in a `//` comment keeps its break. Strings must write a line break as `\n`.
-fn compact(text: &str, separators: &str) -> String {
+fn without_empty_lines(text: &str) -> String {
+    text.split_inclusive('\n').filter(|line| *line != "\n").collect()
+}
+
+/// Removes the type comments within lines, such as `/** @type {Event} */`.
+fn without_inline_types(text: &str) -> String {
     let mut code = String::new();
-    for mut line in text.lines().filter(|line| !line.is_empty()) {
-        let can_join = line.ends_with([';', '{', ',', '(']) && !line.contains("//");
-        let mut untyped = String::new();
-        while let Some((before, comment)) = line.split_once("/** @") {
-            let Some((_, after)) = comment.split_once("*/ ") else { break };
-            untyped.push_str(before);
+    for mut line in text.split_inclusive('\n') {
+        while let Some((before, comment)) = line.split_once("/** @")
+            && let Some((_, after)) = comment.split_once("*/ ")
+        {
+            code.push_str(before);
             line = after;
         }
-        code.push_str(&spaces::without_optional_spaces(&(untyped + line), separators));
-        if !can_join {
-            code.push('\n');
-        }
+        code.push_str(line);
     }
     code
 }

@@ -50,17 +50,8 @@ export async function play(stage) {
   for (const name of rooms) await account.must("POST", `/v1/channels/${name}/read`, { upto: MESSAGES }).catch(() => {});
   const found = { ...(await begins(ann)), ...(await opens(ann, rooms)), ...(await writes(ann)) };
   await isStill(ann, ben);
-  await hidesNoGlobals(ann);
   assert.ok(found.wire <= WIRE_BYTES_MAX, `the first load transfers ${found.wire} bytes`);
   return found;
-}
-
-/** The bundle saves bytes by making exports top-level constants. None may hide a browser's global from other modules. */
-async function hidesNoGlobals({ page }) {
-  const script = await page.locator("script").textContent();
-  const names = [...script.matchAll(/const\{([^{}]+)\}=\(\(\)=>\{/g)].flatMap(([, list]) => list.split(","));
-  assert.ok(names.includes("App"));
-  assert.deepEqual(await page.evaluate((all) => all.filter((name) => name in window), names), [], "add these to BROWSER_GLOBALS in build.rs");
 }
 
 /** From an address to the first message, and all that comes over the wire for it. */

@@ -95,15 +95,13 @@ async fn web_client_is_one_compressed_response() {
     let plain = get().header("accept-encoding", "zstd, br;q=0, gzip;q=0").send().await.unwrap();
     assert!(!plain.headers().contains_key("content-encoding"));
     let page = plain.text().await.unwrap();
-    // The bundler drops optional spaces.
-    let compact = page.replace(' ', "");
     let is_module = |name: &str| name.ends_with(".js") && name != "service-worker.js";
     for name in source_files().into_iter().filter(|name| is_module(name)) {
         let content = fs::read_to_string(Path::new(DIRECTORY).join(&name)).unwrap();
         let is_code = |line: &&str| line.len() > 20 && !line.trim_start().starts_with(['/', '*']);
         let last = content.lines().rfind(is_code).unwrap();
         assert!(
-            compact.contains(&last.trim_start().trim_start_matches("export ").replace(' ', "")),
+            page.contains(last.trim_start().trim_start_matches("export ")),
             "{name} is not in the bundle"
         );
     }
@@ -539,8 +537,6 @@ async fn the_cookie_works_for_the_page_of_another_node_only_on_the_same_host() {
     }
 }
 
-#[path = "../../build/spaces.rs"]
-mod spaces;
 #[path = "../../build/template_literals.rs"]
 mod template_literals;
 
