@@ -156,6 +156,12 @@ impl Modules<'_> {
             }
             None => {}
         }
+        if let Some(other) = self.state.keys().find(|other| scope(other) == scope(name)) {
+            return Err(format!(
+                "assets/{name} and assets/{other} get the same name in the bundle: rename one"
+            )
+            .into());
+        }
         self.state.insert(name.to_owned(), false);
         let text = without_comments(&(self.read)(name)?);
         let (mut body, mut exports) = (String::new(), Vec::new());
@@ -269,6 +275,7 @@ fn resolve(name: &str, path: &str) -> String {
     parts.join("/")
 }
 
+/// Returns the name of the constant that holds a module's exports.
 fn scope(name: &str) -> String {
     format!("${}", name.trim_end_matches(".js").replace(['/', '-', '.'], "_"))
 }
