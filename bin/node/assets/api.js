@@ -5,10 +5,10 @@
 // page's cookie where the page came from, by itself anywhere else. The page stays whose it is: a
 // cookie that is someone else's by now ends it, and no answer reaches whoever came after.
 
-import { keyOf } from './account_key.js';
-import { cookieUrl } from './cookie_nodes.js';
-import { withRichFormat } from './rich.js';
-import { roundTrip } from './round_trip.js';
+import { keyOf } from './account/account_key.js';
+import { cookieUrl } from './connection/cookie_nodes.js';
+import { withRichFormat } from './formatting/rich.js';
+import { roundTrip } from './connection/round_trip.js';
 
 const PATIENCE_MS = 20_000;
 const TRY_MS = 5_000;

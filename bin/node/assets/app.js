@@ -1,55 +1,55 @@
 // The page at work: it joins what is known (`store`), the nodes (`api`, `socket`) and whoever looks
 // (`view`). Views call it and are told when something is different; they hold no state of the chat.
 
-import { keyOf } from './account_key.js';
-import { Activity } from './activity.js';
+import { keyOf } from './account/account_key.js';
+import { Activity } from './activity/activity.js';
 import { Api, ApiError, pause } from './api.js';
-import { Attention } from './attention.js';
-import { Auth } from './auth.js';
-import { ChannelMembers } from './channel_members.js';
-import { ChannelNames } from './channel_names.js';
-import { ChannelNotices } from './channel_notices.js';
-import { dropMessages } from './conversation.js';
-import { onJoined, onMember } from './directory.js';
+import { Attention } from './unread/attention.js';
+import { Auth } from './sign_in/auth.js';
+import { ChannelMembers } from './channels/channel_members.js';
+import { ChannelNames } from './channels/channel_names.js';
+import { ChannelNotices } from './channels/channel_notices.js';
+import { dropMessages } from './messages/conversation.js';
+import { onJoined, onMember } from './channels/directory.js';
 import { Drafts } from './drafts.js';
-import { Email } from './email.js';
-import { Entry } from './entry.js';
+import { Email } from './email/email.js';
+import { Entry } from './sign_in/entry.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
-import { Followed } from './followed.js';
-import { FramePacer } from './frame_pacer.js';
-import { Guests, MEMBER_VIEWS } from './guests.js';
-import { Highlights } from './highlights.js';
+import { Followed } from './threads/followed.js';
+import { FramePacer } from './connection/frame_pacer.js';
+import { Guests, MEMBER_VIEWS } from './guests/guests.js';
+import { Highlights } from './formatting/highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
-import { readMarker } from './known_index.js';
+import { readMarker } from './connection/known_index.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
-import { MessagePreviews } from './message_links.js';
+import { MessagePreviews } from './messages/message_links.js';
 import { Nodes } from './nodes.js';
-import { Outbox } from './outbox.js';
-import { PendingActions } from './pending_actions.js';
+import { Outbox } from './outbox/outbox.js';
+import { PendingActions } from './undo/pending_actions.js';
 import { Pulse } from './pulse.js';
-import { notesAfter } from './not_notified.js';
+import { notesAfter } from './notifications/not_notified.js';
 import { Notices } from './notices.js';
 import { People } from './people.js';
-import { Pins } from './pins.js';
-import { Presence } from './presence.js';
-import { Push } from './push.js';
-import { resumeSession } from './resume.js';
+import { Pins } from './pins/pins.js';
+import { Presence } from './people/presence.js';
+import { Push } from './notifications/push.js';
+import { resumeSession } from './sign_in/resume.js';
 import { path, routeOf, ticketOf } from './route.js';
-import { Scheduled } from './scheduled.js';
-import { Sections } from './sections.js';
-import { SignOut } from './sign_out.js';
-import { Snapshots } from './snapshots.js';
+import { Scheduled } from './scheduled/scheduled.js';
+import { Sections } from './navigation/sections.js';
+import { SignOut } from './sign_in/sign_out.js';
+import { Snapshots } from './offline/snapshots.js';
 import { Live } from './socket.js';
 import { Store } from './store.js';
 import { Talk } from './talk.js';
 import { Team } from './team.js';
-import { applyTeamFrame } from './team_frames.js';
+import { applyTeamFrame } from './connection/team_frames.js';
 import { wellFormed } from './text.js';
-import { Timeline } from './timeline.js';
-import { UserGroups } from './user_groups.js';
+import { Timeline } from './cluster/timeline.js';
+import { UserGroups } from './people/user_groups.js';
 import { Clock, Ids } from './uuid7.js';
 import { reason, t } from './words.js';
 
@@ -79,7 +79,7 @@ export class App {
   /** @type {Timeline} */ timeline;
   /** @type {PendingActions} */ pending;
   /** @type {ChannelMembers} */ members;
-  /** @type {import('./not_notified.js').Missed[]} */ not_notified;
+  /** @type {import('./notifications/not_notified.js').Missed[]} */ not_notified;
 
   /** @param {{own: string, nodes: string[]}} where */
   constructor({ own, nodes }) {

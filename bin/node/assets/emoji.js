@@ -1,7 +1,7 @@
 // The Unicode emoji, with their shortcodes, keywords and skin tones. The data is large, so it is loaded on first use.
 
 import { Nodes } from './nodes.js';
-import { roundTrip } from './round_trip.js';
+import { roundTrip } from './connection/round_trip.js';
 import { language } from './words.js';
 
 const DATA_PATH = '/assets/data/emoji.json';

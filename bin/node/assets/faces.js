@@ -2,7 +2,7 @@
 //
 // What always holds: an emoji of the team goes before one of the same name that everybody has.
 
-import { withoutLocation } from './location.js';
+import { withoutLocation } from './attachments/location.js';
 import { small } from './picture.js';
 import { isAdmin } from './team.js';
 

@@ -6,10 +6,10 @@
 // - Of the pictures that are shown so many are kept; an address that a picture has here leads nowhere else.
 
 import { ApiError, pause } from './api.js';
-import { saveStream, streamUrl } from './downloads.js';
+import { saveStream, streamUrl } from './attachments/downloads.js';
 import { labelOf } from './drafts.js';
-import { withImageType } from './image_type.js';
-import { withoutLocation } from './location.js';
+import { withImageType } from './attachments/image_type.js';
+import { withoutLocation } from './attachments/location.js';
 import { StoredUploads } from './outbox/stored_uploads.js';
 import { look } from './picture.js';
 

@@ -1,10 +1,10 @@
 // The messages of conversations and threads, page by page, as they are looked at.
 
 import { pause } from './api.js';
-import { indexOfSeq } from './conversation.js';
-import { dropIfReplaced } from './deletion.js';
-import { followedByEvents } from './known_index.js';
-import { followPerson } from './usernames.js';
+import { indexOfSeq } from './messages/conversation.js';
+import { dropIfReplaced } from './channels/deletion.js';
+import { followedByEvents } from './connection/known_index.js';
+import { followPerson } from './account/usernames.js';
 import { reason, t } from './words.js';
 
 const PAGE = 50;

@@ -1,7 +1,7 @@
 // What somebody sets for themselves: favourites, and what conversations may call them for. The cluster keeps
 // it, so it is the same on every device, and does not go with a node.
 
-import { chooseLevel } from './notify_rule.js';
+import { chooseLevel } from './notifications/notify_rule.js';
 
 const FAVOURITE = 'favourite';
 const NOTIFY = 'notify';

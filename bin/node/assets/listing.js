@@ -1,9 +1,9 @@
 // Loads the list of conversations: at the start, and again when the store has found it outdated.
 
 import { ApiError, isPassing } from './api.js';
-import { dropIfReplaced } from './deletion.js';
-import { followedByEvents } from './known_index.js';
-import { followListedPeople } from './usernames.js';
+import { dropIfReplaced } from './channels/deletion.js';
+import { followedByEvents } from './connection/known_index.js';
+import { followListedPeople } from './account/usernames.js';
 
 /** Between two questions for the list: no fault of the page may keep a node busy. */
 const REFRESH_MS = 500;

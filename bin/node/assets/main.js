@@ -2,13 +2,13 @@
 
 import { App } from './app.js';
 import { offerFresh } from './fresh.js';
-import { watchDate } from './midnight.js';
-import { pollUnjoinedChannel } from './unjoined.js';
-import { closePanelsOnBack } from './view/back.js';
-import { noticeSurvivedFailures } from './view/failure_notice.js';
+import { watchDate } from './time/midnight.js';
+import { pollUnjoinedChannel } from './channels/unjoined.js';
+import { closePanelsOnBack } from './navigation/back.js';
+import { noticeSurvivedFailures } from './cluster/failure_notice.js';
 import { Page } from './view/page.js';
-import { applyTheme } from './view/theme.js';
-import { followVisualViewport } from './view/viewport.js';
+import { applyTheme } from './account/theme.js';
+import { followVisualViewport } from './ui/viewport.js';
 import { speakAsWanted, t } from './words.js';
 
 applyTheme();

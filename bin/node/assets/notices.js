@@ -6,14 +6,14 @@
 // - Of several windows with this page one tells it.
 
 import { pause } from './api.js';
-import { conversationOf, factsOf } from './notify_facts.js';
-import { notifyReason } from './notify_rule.js';
-import { Ringing } from './ringing.js';
-import { isSoundOn, playTone } from './sound.js';
+import { conversationOf, factsOf } from './notifications/notify_facts.js';
+import { notifyReason } from './notifications/notify_rule.js';
+import { Ringing } from './calls/ringing.js';
+import { isSoundOn, playTone } from './notifications/sound.js';
 import { visible } from './text.js';
 import { t } from './words.js';
-import { inLine } from './rich.js';
-import { showNotification } from './worker_registration.js';
+import { inLine } from './formatting/rich.js';
+import { showNotification } from './offline/worker_registration.js';
 
 /** So long a device may take to show the message. */
 const WAIT_MS = 2_000;

@@ -5,7 +5,7 @@
 // as dead, and where there is none it is asked who else may be.
 
 import { ApiError } from './api.js';
-import { roundTrip } from './round_trip.js';
+import { roundTrip } from './connection/round_trip.js';
 
 const PAUSE_MS = 1_500;
 const PAUSE_FAST_MS = 500;

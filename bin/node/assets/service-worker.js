@@ -22,7 +22,7 @@ const CACHE_PREFIX = 'holdfast-shell-';
 const RESPONSE_TIMEOUT_MS = 3_000;
 /** Limits the worker's own downloads, because it cannot show notifications until it is installed. */
 const DOWNLOAD_TIMEOUT_MS = 15_000;
-/** The database of `snapshot/database.js`, which exists only while it has a snapshot. */
+/** The database of `offline/database.js`, which exists only while it has a snapshot. */
 const SNAPSHOT_DATABASE = 'holdfast-snapshot';
 const RESUBSCRIBE_TAG = 'holdfast-resubscribe';
 /** The contents of `lang/worker.json`, which the node puts in front of this script. */

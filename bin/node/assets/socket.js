@@ -7,8 +7,8 @@
 // will say so again (`alive`). Where that does not come, a new socket is
 // tried.
 
-import { roundTrip } from './round_trip.js';
-import { SocketRequests } from './socket_requests.js';
+import { roundTrip } from './connection/round_trip.js';
+import { SocketRequests } from './connection/socket_requests.js';
 
 const READY_MS = 2_500;
 /** The pages of a crowded node queue up at the next one. Giving up early would only repeat their handshakes. */

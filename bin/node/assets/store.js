@@ -8,8 +8,8 @@
 //   before it to the same conversation.
 // - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
-import { continues, indexOfSeq, mergePage, newConversation } from './conversation.js';
-import { MessageCache, withoutAccount } from './message_cache.js';
+import { continues, indexOfSeq, mergePage, newConversation } from './messages/conversation.js';
+import { MessageCache, withoutAccount } from './messages/message_cache.js';
 
 /** After so many tries that left its fate open, whoever wrote a message is told why it waits. */
 const TRIES_SILENT = 3;
@@ -33,7 +33,7 @@ const IN_FLIGHT_MAX = 32;
  * @property {number} [thread] the place of what began the thread that it is an answer in
  * @property {number} [replies] so many answers stand in the thread that it began
  * @property {number} [last_reply_seq] `replies` counts the replies up to this sequence number
- * @property {import('./rich.js').RichNode[]} [rich]
+ * @property {import('./formatting/rich.js').RichNode[]} [rich]
  * @property {boolean} [pinned]
  * @property {boolean} [imported]
  * @property {any[]} [files]
@@ -42,7 +42,7 @@ const IN_FLIGHT_MAX = 32;
  * @property {string} [request_id] of messages sent from this page
  * @property {boolean} [thread_only] a reply that is shown only in its thread
  *
- * @typedef {import('./conversation.js').Conversation} Conversation
+ * @typedef {import('./messages/conversation.js').Conversation} Conversation
  *
  * @typedef {object} Outgoing
  * @property {string} request_id

@@ -1,7 +1,7 @@
 // What people do with messages beside writing them: they react, answer, and hand on where one is.
 
 import { Faces } from './faces.js';
-import { loadPages } from './pagination.js';
+import { loadPages } from './connection/pagination.js';
 import { placeOf } from './route.js';
 import { Thread } from './thread.js';
 import { t } from './words.js';

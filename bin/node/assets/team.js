@@ -1,11 +1,11 @@
 // Looking after people and channels: who comes, who may do what. The nodes judge; what is offered here
 // follows their table of rights, so that nobody presses a button in vain.
 
-import { dropIfReplaced } from './deletion.js';
-import { onChannel } from './directory.js';
-import { hasLevel19 } from './levels.js';
-import { loadPages } from './pagination.js';
-import { followOwnName } from './usernames.js';
+import { dropIfReplaced } from './channels/deletion.js';
+import { onChannel } from './channels/directory.js';
+import { hasLevel19 } from './connection/levels.js';
+import { loadPages } from './connection/pagination.js';
+import { followOwnName } from './account/usernames.js';
 
 const PAGES_MAX = 5;
 

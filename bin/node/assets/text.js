@@ -1,7 +1,7 @@
 // Texts from people, made fit to be shown: whatever would turn the direction of its surroundings round, or
 // cannot be seen, comes out visible.
 
-import { isNeededJoiner } from './joiners.js';
+import { isNeededJoiner } from './formatting/joiners.js';
 import { locale, t } from './words.js';
 
 // The flag of a region, as of Wales, is taken whole; without a flag such tags are words that nobody sees.

@@ -1,7 +1,7 @@
 // A thread: what began it, and all answers, those to answers too. It has the fields of a conversation, so that
 // `Histories` loads both and `Reader` reads both.
 
-import { continues, indexOfSeq, mergePage } from './conversation.js';
+import { continues, indexOfSeq, mergePage } from './messages/conversation.js';
 
 /** The latest replies that are kept for a page that was read before they were written. */
 export const ARRIVED_MAX = 200;

@@ -1,6 +1,6 @@
 //! The definition of a word and of equal spelling, which search, keywords and mentions share. It also derives names.
 //!
-//! The web client has the same rules in `bin/node/assets/spelling.js`. Both are tested against `keywords.json`.
+//! The web client has the same rules in `bin/node/assets/search/spelling.js`. Both are tested against `keywords.json`.
 //!
 //! The search index stores normalized words, so a change to these rules needs a new version of its segments.
 

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 
-import { CONVERSATIONS_STEP, MESSAGES_MAX } from "../../../bin/node/assets/view/unreads_view.js";
-import { SECTIONS_MAX } from "../../../bin/node/assets/sections.js";
+import { CONVERSATIONS_STEP, MESSAGES_MAX } from "../../../bin/node/assets/unread/unreads_view.js";
+import { SECTIONS_MAX } from "../../../bin/node/assets/navigation/sections.js";
 import { inspect, navigate } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import { VOTES } from "../../../bin/node/assets/poll.js";
+import { VOTES } from "../../../bin/node/assets/polls/poll.js";
 import { comeBack } from "../stage/attention.mjs";
 import { pair } from "../stage/crowd.mjs";
 import { attach, boxHolds, inspect, isSaved } from "../stage/screen.mjs";

@@ -1,6 +1,6 @@
 // Takes a person's attention away from their page, and records by itself which rows they have had before their eyes.
 
-import { IDLE_MS } from "../../../bin/node/assets/attention.js";
+import { IDLE_MS } from "../../../bin/node/assets/unread/attention.js";
 
 /** The person works in another window. Playwright would otherwise report every page as focused. */
 export function blur({ page }) {

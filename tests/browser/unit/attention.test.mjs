@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Followed } from "../../../bin/node/assets/followed.js";
-import { NOTES_MAX, notesAfter } from "../../../bin/node/assets/not_notified.js";
-import { matchesPerson } from "../../../bin/node/assets/people_search.js";
-import { Presence, WATCHED_MAX } from "../../../bin/node/assets/presence.js";
+import { Followed } from "../../../bin/node/assets/threads/followed.js";
+import { NOTES_MAX, notesAfter } from "../../../bin/node/assets/notifications/not_notified.js";
+import { matchesPerson } from "../../../bin/node/assets/people/people_search.js";
+import { Presence, WATCHED_MAX } from "../../../bin/node/assets/people/presence.js";
 import { Store } from "../../../bin/node/assets/store.js";
-import { totals } from "../../../bin/node/assets/unread.js";
+import { totals } from "../../../bin/node/assets/unread/unread.js";
 
 const LABEL = "#general";
 const message = (seq, more = {}) => ({ id: String(100 + seq), conversation: LABEL, seq, author: "bob", time: new Date(Date.UTC(2026, 0, 31, 12, seq)).toISOString(), text: "text", ...more });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EPHEMERAL_MAX, EPHEMERAL_PER_PLACE_MAX, EphemeralMessages } from "../../../bin/node/assets/ephemeral.js";
+import { EPHEMERAL_MAX, EPHEMERAL_PER_PLACE_MAX, EphemeralMessages } from "../../../bin/node/assets/commands/ephemeral.js";
 
 function received(...frames) {
   const messages = new EphemeralMessages();

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { ambiguousTitles } from "../../../bin/node/assets/channel_names.js";
-import { CACHED_CHANNELS_MAX, ChannelNotices } from "../../../bin/node/assets/channel_notices.js";
-import { checkNewPassword } from "../../../bin/node/assets/common_passwords.js";
-import { MessagePreviews, PREVIEWS_MAX, PREVIEWS_PER_MESSAGE_MAX } from "../../../bin/node/assets/message_links.js";
+import { ambiguousTitles } from "../../../bin/node/assets/channels/channel_names.js";
+import { CACHED_CHANNELS_MAX, ChannelNotices } from "../../../bin/node/assets/channels/channel_notices.js";
+import { checkNewPassword } from "../../../bin/node/assets/sign_in/common_passwords.js";
+import { MessagePreviews, PREVIEWS_MAX, PREVIEWS_PER_MESSAGE_MAX } from "../../../bin/node/assets/messages/message_links.js";
 import { Nodes } from "../../../bin/node/assets/nodes.js";
 import { size } from "../../../bin/node/assets/text.js";
-import { noticeText } from "../../../bin/node/assets/view/notice_line.js";
+import { noticeText } from "../../../bin/node/assets/channels/notice_line.js";
 import { LANGUAGES } from "../../../bin/node/assets/words.js";
 
 test("the most common passwords are refused", () => {

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Guests } from "../../../bin/node/assets/guests.js";
+import { Guests } from "../../../bin/node/assets/guests/guests.js";
 import { People } from "../../../bin/node/assets/people.js";
-import { knownPeople } from "../../../bin/node/assets/people_search.js";
+import { knownPeople } from "../../../bin/node/assets/people/people_search.js";
 import { routeOf } from "../../../bin/node/assets/route.js";
 import { Team } from "../../../bin/node/assets/team.js";
 

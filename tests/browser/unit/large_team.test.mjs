@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { newConversation } from "../../../bin/node/assets/conversation.js";
-import { BATCH_MS, FramePacer, IMMEDIATE_MAX } from "../../../bin/node/assets/frame_pacer.js";
-import { inLine } from "../../../bin/node/assets/rich.js";
+import { newConversation } from "../../../bin/node/assets/messages/conversation.js";
+import { BATCH_MS, FramePacer, IMMEDIATE_MAX } from "../../../bin/node/assets/connection/frame_pacer.js";
+import { inLine } from "../../../bin/node/assets/formatting/rich.js";
 import { searchError } from "../../../bin/node/assets/seek.js";
 import { Store } from "../../../bin/node/assets/store.js";
 import { visible } from "../../../bin/node/assets/text.js";
-import { IN_USE_DISTANCE_MAX, MESSAGES_HELD_MAX, trimMessages } from "../../../bin/node/assets/trimming.js";
+import { IN_USE_DISTANCE_MAX, MESSAGES_HELD_MAX, trimMessages } from "../../../bin/node/assets/messages/trimming.js";
 
 test("a burst of frames is drawn in one batch", ({ mock }) => {
   mock.timers.enable();

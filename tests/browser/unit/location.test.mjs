@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { withoutLocation } from "../../../bin/node/assets/location.js";
+import { withoutLocation } from "../../../bin/node/assets/attachments/location.js";
 import { image, locationTraces } from "../stage/images.mjs";
 
 const FORMATS = ["jpg", "png", "webp", "heic", "avif", "tif"];

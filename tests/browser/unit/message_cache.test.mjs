@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-import { CHANGES_MAX, MessageCache } from "../../../bin/node/assets/message_cache.js";
+import { CHANGES_MAX, MessageCache } from "../../../bin/node/assets/messages/message_cache.js";
 
 const message = (seq, more) => ({ id: String(100 + seq), conversation: "#a", seq, author: "bob", time: `2026-01-31T12:00:0${seq}Z`, text: "text", ...more });
 const reaction = (user) => ({ type: "reaction", conversation: "#a", seq: 1, user, emoji: "x", given: true });

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { isCallLink } from "../../../bin/node/assets/call_links.js";
+import { isCallLink } from "../../../bin/node/assets/calls/call_links.js";
 import { Kept } from "../../../bin/node/assets/kept.js";
-import { notifyReason } from "../../../bin/node/assets/notify_rule.js";
+import { notifyReason } from "../../../bin/node/assets/notifications/notify_rule.js";
 
 const VALUES = ["all", "mentions", "none", "invalid", "unset"];
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { OUTBOX_MAX, Outbox } from "../../../bin/node/assets/outbox.js";
+import { OUTBOX_MAX, Outbox } from "../../../bin/node/assets/outbox/outbox.js";
 import { removeFromJournal, writeJournal } from "../../../bin/node/assets/outbox/journal.js";
 import { fingerprint, fromRecord, merge } from "../../../bin/node/assets/outbox/merge.js";
 import { Store } from "../../../bin/node/assets/store.js";

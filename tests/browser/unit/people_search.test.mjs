@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { People } from "../../../bin/node/assets/people.js";
-import { findPeople, matchesPerson } from "../../../bin/node/assets/people_search.js";
+import { findPeople, matchesPerson } from "../../../bin/node/assets/people/people_search.js";
 
 const TABLE = new URL("../../../bin/node/engine/src/service/features/users/name_query.json", import.meta.url);
 

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { PINNED_CONVERSATIONS_MAX, Pins } from "../../../bin/node/assets/pins.js";
-import { VOTES, changedVotes, pollParts, pollText } from "../../../bin/node/assets/poll.js";
+import { PINNED_CONVERSATIONS_MAX, Pins } from "../../../bin/node/assets/pins/pins.js";
+import { VOTES, changedVotes, pollParts, pollText } from "../../../bin/node/assets/polls/poll.js";
 import { Store } from "../../../bin/node/assets/store.js";
-import { mentionsAll } from "../../../bin/node/assets/view/broadcast.js";
-import { LINKS_MAX, bookmarks } from "../../../bin/node/assets/view/pinned_links.js";
+import { mentionsAll } from "../../../bin/node/assets/composer/broadcast.js";
+import { LINKS_MAX, bookmarks } from "../../../bin/node/assets/pins/pinned_links.js";
 
 const paragraph = (...children) => [{ type: "paragraph", children: children.map((it) => (it.type ? it : { type: "text", text: it })) }];
 

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { hasUnreadBefore, seenAfter } from "../../../bin/node/assets/reading.js";
+import { hasUnreadBefore, seenAfter } from "../../../bin/node/assets/unread/reading.js";
 import { ARRIVED_MAX, Thread } from "../../../bin/node/assets/thread.js";
-import { VISITS_MAX, Visits } from "../../../bin/node/assets/view/visits.js";
+import { VISITS_MAX, Visits } from "../../../bin/node/assets/messages/visits.js";
 
 const messages = (...seqs) => seqs.map((seq) => ({ seq, conversation: "#a", thread: 1 }));
 const page = (...seqs) => ({ items: messages(...seqs), more_before: false, more_after: false });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseReminder } from "../../../bin/node/assets/reminder_text.js";
+import { parseReminder } from "../../../bin/node/assets/scheduled/reminder_text.js";
 
 process.env.TZ = "Europe/Berlin";
 // Noon on the Saturday before the clocks change.

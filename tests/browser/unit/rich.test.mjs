@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { inLine, isOnlyEmoji, treeOf, withRichFormat } from "../../../bin/node/assets/rich.js";
+import { inLine, isOnlyEmoji, treeOf, withRichFormat } from "../../../bin/node/assets/formatting/rich.js";
 
 const text = (text) => ({ type: "text", text });
 const markup = (text) => ({ type: "markup", text });

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Kept } from "../../../bin/node/assets/kept.js";
-import { factsOf } from "../../../bin/node/assets/notify_facts.js";
-import { notifyReason } from "../../../bin/node/assets/notify_rule.js";
-import { RING_MS, RING_WINDOW_MS, RUNG_MAX, Ringing } from "../../../bin/node/assets/ringing.js";
+import { factsOf } from "../../../bin/node/assets/notifications/notify_facts.js";
+import { notifyReason } from "../../../bin/node/assets/notifications/notify_rule.js";
+import { RING_MS, RING_WINDOW_MS, RUNG_MAX, Ringing } from "../../../bin/node/assets/calls/ringing.js";
 import { Store } from "../../../bin/node/assets/store.js";
 
 const ROOM = `https://meet.test/${"0f".repeat(16)}`;

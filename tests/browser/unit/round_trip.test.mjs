@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Api } from "../../../bin/node/assets/api.js";
-import { RoundTrip, roundTrip as shared } from "../../../bin/node/assets/round_trip.js";
+import { RoundTrip, roundTrip as shared } from "../../../bin/node/assets/connection/round_trip.js";
 
 test("one slow response changes no limit, but a slow network does", () => {
   const roundTrip = new RoundTrip(0);

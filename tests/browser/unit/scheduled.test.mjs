@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { nextClockChange } from "../../../bin/node/assets/clock_change.js";
+import { nextClockChange } from "../../../bin/node/assets/time/clock_change.js";
 import { Kept } from "../../../bin/node/assets/kept.js";
-import { localTime } from "../../../bin/node/assets/local_time.js";
-import { Scheduled } from "../../../bin/node/assets/scheduled.js";
+import { localTime } from "../../../bin/node/assets/time/local_time.js";
+import { Scheduled } from "../../../bin/node/assets/scheduled/scheduled.js";
 
 process.env.TZ = "Europe/Berlin";
 // Noon on the Saturday before the clocks change.

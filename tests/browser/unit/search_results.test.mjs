@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { HITS_MAX, INVALIDATIONS_MAX, POLL_MS, REFRESH_MS, SearchResults } from "../../../bin/node/assets/search_results.js";
+import { HITS_MAX, INVALIDATIONS_MAX, POLL_MS, REFRESH_MS, SearchResults } from "../../../bin/node/assets/search/search_results.js";
 
 const settled = () => new Promise(setImmediate);
 const hit = (seq, conversation = "#joined", author = "bob") => ({ id: String(seq), seq, conversation, author });

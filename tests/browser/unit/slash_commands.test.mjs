@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ApiError } from "../../../bin/node/assets/api.js";
-import { SlashCommands, parseInvocation } from "../../../bin/node/assets/slash_commands.js";
+import { SlashCommands, parseInvocation } from "../../../bin/node/assets/commands/slash_commands.js";
 
 test("a command's name ends at whitespace or at the end of the text", () => {
   assert.deepEqual(parseInvocation("/deploy"), { name: "deploy", text: "" });

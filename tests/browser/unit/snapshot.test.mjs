@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { People } from "../../../bin/node/assets/people.js";
-import { KEPT_CONVERSATIONS_MAX, KEPT_MESSAGES_MAX, LISTED_MAX, takeSnapshot } from "../../../bin/node/assets/snapshot/record.js";
+import { KEPT_CONVERSATIONS_MAX, KEPT_MESSAGES_MAX, LISTED_MAX, takeSnapshot } from "../../../bin/node/assets/offline/record.js";
 import { Store } from "../../../bin/node/assets/store.js";
 
 const HOUR_MS = 3_600_000;

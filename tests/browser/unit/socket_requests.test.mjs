@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Api } from "../../../bin/node/assets/api.js";
-import { FRAME_CHARS_MAX, SocketRequests } from "../../../bin/node/assets/socket_requests.js";
+import { FRAME_CHARS_MAX, SocketRequests } from "../../../bin/node/assets/connection/socket_requests.js";
 
 function socket() {
   const frames = [];

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { cookieUrl } from "../../../bin/node/assets/cookie_nodes.js";
-import { describeEvent, survivedFailures } from "../../../bin/node/assets/timeline.js";
+import { cookieUrl } from "../../../bin/node/assets/connection/cookie_nodes.js";
+import { describeEvent, survivedFailures } from "../../../bin/node/assets/cluster/timeline.js";
 
 const events = (...list) => list.map(([kind, node, took_ms], index) => ({ kind, node, took_ms, time: new Date((index + 1) * 1000).toISOString() }));
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { headline, remarks } from "../../../bin/node/assets/findings.js";
+import { headline, remarks } from "../../../bin/node/assets/cluster/findings.js";
 import { standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
 import { harmless, initials, tints, TINTS, visible } from "../../../bin/node/assets/text.js";
 

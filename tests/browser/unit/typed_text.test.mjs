@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { withDisplayNames } from "../../../bin/node/assets/excerpts.js";
-import { hasKeyword, keywordRanges } from "../../../bin/node/assets/keywords.js";
-import { inLine } from "../../../bin/node/assets/rich.js";
-import { decodeText } from "../../../bin/node/assets/text_encoding.js";
+import { withDisplayNames } from "../../../bin/node/assets/search/excerpts.js";
+import { hasKeyword, keywordRanges } from "../../../bin/node/assets/notifications/keywords.js";
+import { inLine } from "../../../bin/node/assets/formatting/rich.js";
+import { decodeText } from "../../../bin/node/assets/attachments/text_encoding.js";
 import { reason } from "../../../bin/node/assets/words.js";
 
 const text = (words) => ({ type: "text", text: words });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Marks } from "../../../bin/node/assets/marks.js";
 import { Store } from "../../../bin/node/assets/store.js";
-import { markUnread } from "../../../bin/node/assets/unread.js";
+import { markUnread } from "../../../bin/node/assets/unread/unread.js";
 
 const messages = [1, 2, 3].map((seq) => ({ id: String(seq), conversation: "#a", seq, author: "bob", text: "hello" }));
 const succeed = async () => {};

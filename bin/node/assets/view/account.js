@@ -5,20 +5,20 @@ import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
-import { openDeleteAccount } from './delete_account.js';
+import { openDeleteAccount } from '../account/delete_account.js';
 import { confirm } from './dialogs.js';
-import { EmailSettings } from './email.js';
-import { ExportPanel } from './export_panel.js';
-import { NotificationControls } from './notification_controls.js';
-import { PasswordForm } from './password_form.js';
+import { EmailSettings } from '../email/email_view.js';
+import { ExportPanel } from '../account/export_panel.js';
+import { NotificationControls } from '../notifications/notification_controls.js';
+import { PasswordForm } from '../account/password_form.js';
 import { Profile } from './profile.js';
-import { PushPanel } from './push.js';
-import { SecurityPanel } from './security.js';
-import { SnapshotChoice } from './snapshot_choice.js';
-import { Tabs } from './tabs.js';
-import { themeChoice } from './theme.js';
-import { assistantPanel } from './assistant.js';
-import { TokenPanel } from './tokens.js';
+import { PushPanel } from '../notifications/push_view.js';
+import { SecurityPanel } from '../sign_in/security.js';
+import { SnapshotChoice } from '../offline/snapshot_choice.js';
+import { Tabs } from '../ui/tabs.js';
+import { themeChoice } from '../account/theme.js';
+import { assistantPanel } from '../integrations/assistant.js';
+import { TokenPanel } from '../integrations/tokens.js';
 
 export class AccountView {
   /** @param {import('../app.js').App} app */

@@ -4,10 +4,10 @@
 import { h, iconButton } from '../dom.js';
 import { wholeTime } from '../text.js';
 import { t } from '../words.js';
-import { openActionSheet, openReactions, quickReactions } from './action_sheet.js';
+import { openActionSheet, openReactions, quickReactions } from '../messages/action_sheet.js';
 import { openPicker } from './picker.js';
 import { menu } from './popover.js';
-import { isTouchScreen, onLongPress } from './touch.js';
+import { isTouchScreen, onLongPress } from '../ui/touch.js';
 
 const QUICK_REACTIONS = 3;
 

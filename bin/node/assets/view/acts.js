@@ -1,14 +1,14 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
-import { messageLink } from '../message_links.js';
+import { messageLink } from '../messages/message_links.js';
 import { placeOf, threadPath } from '../route.js';
-import { markReplyUnread, markUnread } from '../unread.js';
+import { markReplyUnread, markUnread } from '../unread/unread.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
-import { openForward } from './message_preview.js';
-import { openProfile } from './profile_card.js';
-import { openSchedule } from './schedule_dialog.js';
+import { openForward } from '../messages/message_preview.js';
+import { openProfile } from '../people/profile_card.js';
+import { openSchedule } from '../scheduled/schedule_dialog.js';
 import { toClipboard } from './written.js';
 
 /**

@@ -3,7 +3,7 @@
 // It always carries which node is in use, for whoever asks the document.
 
 import { h, say, set, show } from '../dom.js';
-import { headline } from '../findings.js';
+import { headline } from '../cluster/findings.js';
 import { standing, standsHow } from '../standing.js';
 import { locale, t } from '../words.js';
 

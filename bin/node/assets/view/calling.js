@@ -1,9 +1,9 @@
 // When this browser calls somebody, and when not: hours of rest are the same on every device.
 
 import { h, say, show } from '../dom.js';
-import { needsHomeScreen } from '../push.js';
+import { needsHomeScreen } from '../notifications/push.js';
 import { t } from '../words.js';
-import { field } from './forms.js';
+import { field } from '../ui/forms.js';
 
 export class Calling {
   /** @param {import('../app.js').App} app @param {HTMLElement} days the row for the hours of single days */

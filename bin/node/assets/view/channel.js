@@ -1,22 +1,22 @@
 // A channel's own dialog: its members, and for who runs it its name and topic, who leaves, and its end.
 
-import { deleteChannel, mayDelete } from '../deletion.js';
+import { deleteChannel, mayDelete } from '../channels/deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
-import { hasLevel19 } from '../levels.js';
-import { matchesPerson } from '../people_search.js';
+import { hasLevel19 } from '../connection/levels.js';
+import { matchesPerson } from '../people/people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { botTag } from '../integrations/bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
-import { button, searchField } from './forms.js';
+import { button, searchField } from '../ui/forms.js';
 import { isMeant, times } from './keeping.js';
-import { addPeople } from './membership.js';
-import { TITLE_CHARS_MAX } from './new_channel.js';
-import { PersonPicker } from './person_picker.js';
-import { presenceText } from './presence.js';
-import { Tabs } from './tabs.js';
-import { consequences } from './undo.js';
+import { addPeople } from '../channels/membership.js';
+import { TITLE_CHARS_MAX } from '../channels/new_channel.js';
+import { PersonPicker } from '../people/person_picker.js';
+import { presenceText } from '../people/presence_view.js';
+import { Tabs } from '../ui/tabs.js';
+import { consequences } from '../undo/undo.js';
 
 const ROWS_STEP = 100;
 /** So few members are all in sight. */

@@ -2,11 +2,11 @@
 
 import { h, icon, reconcile, say, show } from '../dom.js';
 import { path } from '../route.js';
-import { knownChannels } from '../switcher.js';
+import { knownChannels } from '../navigation/switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { openChannelDialog } from './new_channel.js';
+import { openChannelDialog } from '../channels/new_channel.js';
 
 const WAIT_MS = 150;
 

@@ -2,13 +2,13 @@
 // survived now.
 
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
-import { remarks } from '../findings.js';
-import { helpUrl } from '../help.js';
+import { remarks } from '../cluster/findings.js';
+import { helpUrl } from '../ui/help.js';
 import { isWhole, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
-import { ClusterLinks } from './cluster_links.js';
-import { ClusterTimeline } from './cluster_timeline.js';
-import { showOffsite } from './offsite.js';
+import { ClusterLinks } from '../cluster/cluster_links.js';
+import { ClusterTimeline } from '../cluster/cluster_timeline.js';
+import { showOffsite } from '../cluster/offsite.js';
 
 const WIDTH = 460;
 const HEIGHT = 320;

@@ -1,39 +1,39 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
 // reading stopped, which `Reader` sees to.
 
-import { closeConversation, mayClose } from '../closing.js';
-import { dropMessages, lastOwn } from '../conversation.js';
-import { mayDelete } from '../deletion.js';
+import { closeConversation, mayClose } from '../channels/closing.js';
+import { dropMessages, lastOwn } from '../messages/conversation.js';
+import { mayDelete } from '../channels/deletion.js';
 import { h, iconButton, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { avatar } from './avatar.js';
-import { botTag, guestTag } from './bot_tag.js';
-import { startCall } from './calls.js';
+import { botTag, guestTag } from '../integrations/bot_tag.js';
+import { startCall } from '../calls/calls.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
-import { GuestNote } from './guests.js';
-import { leaveChannel } from './membership.js';
+import { GuestNote } from '../guests/guests_view.js';
+import { leaveChannel } from '../channels/membership.js';
 import { rows } from './message.js';
-import { MessageList } from './message_list.js';
-import { NotNotified } from './not_notified.js';
-import { openFileList, openJumpToDate } from './older.js';
-import { PinnedLinks } from './pinned_links.js';
-import { openPins } from './pins_and_saved.js';
+import { MessageList } from '../messages/message_list.js';
+import { NotNotified } from '../notifications/not_notified_view.js';
+import { openFileList, openJumpToDate } from '../search/older.js';
+import { PinnedLinks } from '../pins/pinned_links.js';
+import { openPins } from '../pins/pins_and_saved.js';
 import { menu } from './popover.js';
-import { presenceText } from './presence.js';
-import { BackLink } from './phone_navigation.js';
-import { EphemeralList } from './private_reply.js';
-import { openProfile } from './profile_card.js';
-import { Reader } from './reader.js';
-import { ScheduledBar } from './scheduled_bar.js';
-import { openSectionChoice } from './section_dialogs.js';
-import { StickyDate } from './sticky_date.js';
+import { presenceText } from '../people/presence_view.js';
+import { BackLink } from '../navigation/phone_navigation.js';
+import { EphemeralList } from '../commands/private_reply.js';
+import { openProfile } from '../people/profile_card.js';
+import { Reader } from '../messages/reader.js';
+import { ScheduledBar } from '../scheduled/scheduled_bar.js';
+import { openSectionChoice } from '../navigation/section_dialogs.js';
+import { StickyDate } from '../messages/sticky_date.js';
 import { ThreadView } from './thread.js';
-import { TopicLine } from './topic.js';
-import { PendingNote } from './undo.js';
+import { TopicLine } from '../channels/topic.js';
+import { PendingNote } from '../undo/undo.js';
 
 export class ConversationView {
   /** @param {import('../app.js').App} app */

@@ -4,9 +4,9 @@ import { h, icon } from '../dom.js';
 import { APPLE_PICTURES, PICTURES, PREVIEW_BYTES_MAX } from '../picture.js';
 import { size, visible } from '../text.js';
 import { t } from '../words.js';
-import { fileName } from './file_name.js';
-import { filePreview } from './media.js';
-import { opensViewer } from './viewer.js';
+import { fileName } from '../attachments/file_name.js';
+import { filePreview } from '../attachments/media.js';
+import { opensViewer } from '../attachments/viewer.js';
 
 /** The room for a picture in the conversation: it is taken before the picture comes, so that nothing moves. */
 const WIDTH_PX = 400;

@@ -3,14 +3,14 @@
 
 import { pause } from '../api.js';
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { invalidatedBy } from '../invalidation.js';
-import { findPeople, knownPeople, matchesName, matchesPerson } from '../people_search.js';
+import { invalidatedBy } from '../messages/invalidation.js';
+import { findPeople, knownPeople, matchesName, matchesPerson } from '../people/people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
-import { directPartners, knownChannels, matchingViews, recentConversations } from '../switcher.js';
+import { directPartners, knownChannels, matchingViews, recentConversations } from '../navigation/switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { authorTag } from './bot_tag.js';
+import { authorTag } from '../integrations/bot_tag.js';
 import { dialog } from './dialogs.js';
 import { heading, hit, hitPath } from './hits.js';
 

@@ -3,13 +3,13 @@
 
 import { h, icon, set, show } from '../dom.js';
 import { emojiLike, loadEmoji } from '../emoji.js';
-import { findPeople, knownPeople, matchesName } from '../people_search.js';
+import { findPeople, knownPeople, matchesName } from '../people/people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { ALL } from '../rich.js';
+import { ALL } from '../formatting/rich.js';
 import { avatar } from './avatar.js';
-import { personTag } from './bot_tag.js';
-import { builtInCommands } from './built_in_commands.js';
+import { personTag } from '../integrations/bot_tag.js';
+import { builtInCommands } from '../commands/built_in_commands.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { isInAnyCode, lineBefore, put } from './field.js';
 
@@ -28,7 +28,7 @@ export class Hints {
    * @param {import('../app.js').App} app
    * @param {any} input
    * @param {() => string} label of the conversation
-   * @param {import('./command_runner.js').CommandRunner} runner
+   * @param {import('../commands/command_runner.js').CommandRunner} runner
    */
   constructor(app, input, label, runner) {
     this.runner = runner;

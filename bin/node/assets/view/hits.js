@@ -1,14 +1,14 @@
 // Messages that a search has found: an excerpt with the matches marked, and the names of the attachments.
 
 import { h, icon } from '../dom.js';
-import { withDisplayNames } from '../excerpts.js';
+import { withDisplayNames } from '../search/excerpts.js';
 import { messagePath, path } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { authorTag } from './bot_tag.js';
-import { fileName } from './file_name.js';
-import { tagIfImported } from './imported_tag.js';
+import { authorTag } from '../integrations/bot_tag.js';
+import { fileName } from '../attachments/file_name.js';
+import { tagIfImported } from '../import/imported_tag.js';
 
 /** Returns the link to a hit. A thread-only reply has no position in its conversation. @param {any} message */
 export function hitPath({ id, conversation, seq, thread_only }) {

@@ -1,16 +1,16 @@
 // The dialog that invites members and guests, by link or by e-mail, and lists the active invites.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { loadPages } from '../pagination.js';
-import { matchesChannel } from '../switcher.js';
+import { loadPages } from '../connection/pagination.js';
+import { matchesChannel } from '../navigation/switcher.js';
 import { visible } from '../text.js';
 import { locale, reason, t } from '../words.js';
-import { guestTag } from './bot_tag.js';
+import { guestTag } from '../integrations/bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
-import { field, searchField } from './forms.js';
-import { endField, endOf } from './guests.js';
-import { problemLine, showProblem } from './problems.js';
-import { Tabs } from './tabs.js';
+import { field, searchField } from '../ui/forms.js';
+import { endField, endOf } from '../guests/guests_view.js';
+import { problemLine, showProblem } from '../admin/problems.js';
+import { Tabs } from '../ui/tabs.js';
 
 const DAY_S = 86_400;
 const DAYS = [1, 7, 30, 365];

@@ -4,7 +4,7 @@ import { h } from '../dom.js';
 import { t } from '../words.js';
 import { kept } from './audit.js';
 import { confirm } from './dialogs.js';
-import { consequences } from './undo.js';
+import { consequences } from '../undo/undo.js';
 
 const TIMES_S = [30 * 86_400, 90 * 86_400, 365 * 86_400];
 

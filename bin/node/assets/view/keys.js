@@ -1,12 +1,12 @@
 // What keys do, wherever one is; and a list of all that keys do.
 
 import { h } from '../dom.js';
-import { markAllRead } from '../unread.js';
+import { markAllRead } from '../unread/unread.js';
 import { t } from '../words.js';
 import { dialog } from './dialogs.js';
 import { openFinder } from './finder.js';
-import { focusNextRegion } from './regions.js';
-import { shortcut } from './shortcut.js';
+import { focusNextRegion } from '../navigation/regions.js';
+import { shortcut } from '../ui/shortcut.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {

@@ -5,20 +5,20 @@ import { h, icon, say, set } from '../dom.js';
 import { held } from '../store.js';
 import { bareTime, clockTime, dayName, deletedText, visible } from '../text.js';
 import { reason, t } from '../words.js';
-import { inLine } from '../rich.js';
+import { inLine } from '../formatting/rich.js';
 import { avatar } from './avatar.js';
-import { botTag, guestTag } from './bot_tag.js';
-import { messageButtons } from './buttons.js';
-import { messageBody } from './cards.js';
+import { botTag, guestTag } from '../integrations/bot_tag.js';
+import { messageButtons } from '../integrations/buttons.js';
+import { messageBody } from '../integrations/cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
-import { importEnd } from './imported_tag.js';
-import { linkPreviews } from './link_preview.js';
-import { keywordsFor, markKeywords } from './marking.js';
-import { uploadProgress } from './media.js';
-import { hideForwardedLink, messagePreview } from './message_preview.js';
-import { noticeText } from './notice_line.js';
-import { poll } from './poll.js';
-import { threadSummary } from './thread_summary.js';
+import { importEnd } from '../import/imported_tag.js';
+import { linkPreviews } from '../messages/link_preview.js';
+import { keywordsFor, markKeywords } from '../formatting/marking.js';
+import { uploadProgress } from '../attachments/media.js';
+import { hideForwardedLink, messagePreview } from '../messages/message_preview.js';
+import { noticeText } from '../channels/notice_line.js';
+import { poll } from '../polls/poll_view.js';
+import { threadSummary } from '../threads/thread_summary.js';
 
 const GROUP_MS = 5 * 60_000;
 /** The author's name for a deleted account: no account can be called so. */
@@ -28,7 +28,7 @@ const DELETED = 'deleted user';
  * @typedef {object} Row
  * @property {string} key
  * @property {'date' | 'marker' | 'imported' | 'notices' | 'message'} kind
- * @property {import('../channel_notices.js').Notice[]} [notices]
+ * @property {import('../channels/channel_notices.js').Notice[]} [notices]
  * @property {string} [text]
  * @property {any} [message]
  * @property {any} [item] what is still to be sent
@@ -40,7 +40,7 @@ const DELETED = 'deleted user';
  * The lines of a conversation.
  * @param {any} one
  * @param {any[]} unsent
- * @param {{me: string, marker: number | null, may_group?: boolean, notices?: import('../channel_notices.js').Notice[]}} how
+ * @param {{me: string, marker: number | null, may_group?: boolean, notices?: import('../channels/channel_notices.js').Notice[]}} how
  * @returns {Row[]}
  */
 export function rows(one, unsent, { me, marker, may_group = true, notices = [] }) {

@@ -4,7 +4,7 @@ import { h, icon, say, set } from '../dom.js';
 import { EMOJI, emojiLabel, emojiOf, loadEmoji, searchEmoji, setSkinTone, skinTone, withSkinTone } from '../emoji.js';
 import { t } from '../words.js';
 import { openEmoji } from './emoji.js';
-import { EmojiGrid } from './emoji_grid.js';
+import { EmojiGrid } from '../messages/emoji_grid.js';
 import { teamEmoji } from './faces.js';
 import { popover } from './popover.js';
 
@@ -136,7 +136,7 @@ class Picker {
     this.markCategory();
   }
 
-  /** @param {import('./emoji_grid.js').Choice} [choice] */
+  /** @param {import('../messages/emoji_grid.js').Choice} [choice] */
   preview(choice) {
     this.caption.replaceChildren(...(choice ? [h('b', {}, choice.label), h('small', { class: 'muted' }, choice.shortcode ? `:${choice.shortcode}:` : '')] : []));
   }
@@ -161,7 +161,7 @@ class Picker {
   }
 }
 
-/** @param {string} sign an emoji, or `:name:` for a custom one @returns {import('./emoji_grid.js').Choice} */
+/** @param {string} sign an emoji, or `:name:` for a custom one @returns {import('../messages/emoji_grid.js').Choice} */
 function choiceOf(sign) {
   const emoji = emojiOf(sign);
   if (emoji) return { sign, label: emojiLabel(emoji), shortcode: emoji.names[0] };

@@ -14,7 +14,7 @@ const BEFORE = 1 / 4;
 /** A row is on the screen although this much of its padding is not. */
 const CUT_PX = 4;
 
-/** A place, with its row and the width of the list at which it was measured. @typedef {import('./visits.js').Spot & {element: any, width: number}} Anchor */
+/** A place, with its row and the width of the list at which it was measured. @typedef {import('../messages/visits.js').Spot & {element: any, width: number}} Anchor */
 
 export class Place {
   /**

@@ -2,7 +2,7 @@
 // closes it, and the focus goes back to where it was.
 
 import { h, icon } from '../dom.js';
-import { visibleArea } from './viewport.js';
+import { visibleArea } from '../ui/viewport.js';
 
 const GAP_PX = 6;
 /** A click on the button of what is open closes it first: it is not opened again by the same click. */

@@ -2,10 +2,10 @@
 
 import { ApiError } from '../api.js';
 import { h, say, show } from '../dom.js';
-import { fieldsOf, localTime } from '../local_time.js';
+import { fieldsOf, localTime } from '../time/local_time.js';
 import { t } from '../words.js';
 import { tellError } from './dialogs.js';
-import { ProfileDetails } from './profile_details.js';
+import { ProfileDetails } from '../people/profile_details.js';
 
 const NAME_MAX = 100;
 const STATUS_MAX = 128;

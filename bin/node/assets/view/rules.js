@@ -5,11 +5,11 @@ import { maybe, t } from '../words.js';
 import { within } from './audit.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
-import { LinkSettings } from './link_settings.js';
-import { Policies } from './policies.js';
+import { LinkSettings } from '../admin/link_settings.js';
+import { Policies } from '../admin/policies.js';
 import { Room } from './room.js';
-import { TEAM_NAME_MAX } from './setup.js';
-import { UndoSetting } from './undo.js';
+import { TEAM_NAME_MAX } from '../admin/setup.js';
+import { UndoSetting } from '../undo/undo.js';
 
 const WAYS = ['invite', 'open', 'closed'];
 const ERASING_S = [3_600, 86_400, 7 * 86_400, 30 * 86_400];

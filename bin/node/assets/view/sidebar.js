@@ -1,33 +1,33 @@
 // The team's name, the conversations in their sections, and the ways to everything else. A conversation
 // keeps its place by its name. If the user groups by unread, it stands above, and stays there while it is open.
 
-import { ambiguousTitles } from '../channel_names.js';
-import { closeConversation, isHidden, mayClose } from '../closing.js';
+import { ambiguousTitles } from '../channels/channel_names.js';
+import { closeConversation, isHidden, mayClose } from '../channels/closing.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
-import { helpUrl } from '../help.js';
+import { helpUrl } from '../ui/help.js';
 import { labelOf } from '../drafts.js';
 import { path } from '../route.js';
 import { isWhole, standsHow } from '../standing.js';
 import { visible } from '../text.js';
-import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
+import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn } from '../unread/unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag, guestTag } from './bot_tag.js';
-import { draftKeys } from './drafts_view.js';
+import { botTag, guestTag } from '../integrations/bot_tag.js';
+import { draftKeys } from '../composer/drafts_view.js';
 import { openFinder } from './finder.js';
 import { time } from './invite.js';
-import { leaveChannel } from './membership.js';
-import { openChannelDialog } from './new_channel.js';
-import { openPause, pauseText } from './notification_controls.js';
-import { openDirectory } from './people_directory.js';
-import { openSaved } from './pins_and_saved.js';
-import { NARROW } from './phone_navigation.js';
+import { leaveChannel } from '../channels/membership.js';
+import { openChannelDialog } from '../channels/new_channel.js';
+import { openPause, pauseText } from '../notifications/notification_controls.js';
+import { openDirectory } from '../people/people_directory.js';
+import { openSaved } from '../pins/pins_and_saved.js';
+import { NARROW } from '../navigation/phone_navigation.js';
 import { menu } from './popover.js';
-import { presenceText } from './presence.js';
-import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
-import { SidebarScroller, collapsedSections, toggleSection } from './sidebar_navigation.js';
+import { presenceText } from '../people/presence_view.js';
+import { openNewSection, openSectionChoice, openSectionMenu } from '../navigation/section_dialogs.js';
+import { SidebarScroller, collapsedSections, toggleSection } from '../navigation/sidebar_navigation.js';
 import { Beginnings } from './start.js';
-import { ZoneOffer } from './zone_offer.js';
+import { ZoneOffer } from '../people/zone_offer.js';
 
 /** Conversations of a section that are shown at first: the latest. */
 const ROWS_MAX = 200;

@@ -4,11 +4,11 @@ import { ApiError } from '../api.js';
 import { h, say, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
-import { signInError } from './claim.js';
-import { DirectoryForm } from './directory.js';
-import { openResetRequest } from './email.js';
+import { signInError } from '../import/claim.js';
+import { DirectoryForm } from '../sign_in/directory.js';
+import { openResetRequest } from '../email/email_view.js';
 import { time } from './invite.js';
-import { CodeStep, EnrollmentStep, SsoChoice } from './sign_steps.js';
+import { CodeStep, EnrollmentStep, SsoChoice } from '../sign_in/sign_steps.js';
 
 /** What the form is for: its button, and what the password is to a browser. */
 const MODES = {

@@ -6,10 +6,10 @@ import { t } from '../words.js';
 import { openFinder } from './finder.js';
 import { openInvite } from './invite.js';
 import { openHelp } from './keys.js';
-import { openChannelDialog } from './new_channel.js';
-import { openNextSteps, startButton } from './onboarding.js';
-import { SET_UP, openSetup } from './setup.js';
-import { shortcut } from './shortcut.js';
+import { openChannelDialog } from '../channels/new_channel.js';
+import { openNextSteps, startButton } from '../admin/onboarding.js';
+import { SET_UP, openSetup } from '../admin/setup.js';
+import { shortcut } from '../ui/shortcut.js';
 
 export class Start {
   /** @param {import('../app.js').App} app */

@@ -1,22 +1,22 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasLevel19 } from '../levels.js';
+import { hasLevel19 } from '../connection/levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
-import { openClaimLink } from './claim.js';
+import { botTag } from '../integrations/bot_tag.js';
+import { openClaimLink } from '../import/claim.js';
 import { confirm, dialog } from './dialogs.js';
-import { openGuestEnd } from './guests.js';
-import { Integrations } from './integrations.js';
+import { openGuestEnd } from '../guests/guests_view.js';
+import { Integrations } from '../integrations/integrations.js';
 import { link, openInvite, time } from './invite.js';
-import { offerToLeaveHidden, problemLine, showProblem } from './problems.js';
-import { mayRename, openRename } from './rename_user.js';
+import { offerToLeaveHidden, problemLine, showProblem } from '../admin/problems.js';
+import { mayRename, openRename } from '../admin/rename_user.js';
 import { Rules } from './rules.js';
-import { removeTwoFactor } from './two_factor.js';
-import { UserGroupsPanel } from './user_groups.js';
+import { removeTwoFactor } from '../sign_in/two_factor.js';
+import { UserGroupsPanel } from '../people/user_groups_view.js';
 
 const WAIT_MS = 150;
 const STATES = ['active', 'suspended', 'unclaimed', 'no_second_factor', 'problem'];

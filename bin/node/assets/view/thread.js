@@ -1,18 +1,18 @@
 // A thread beside its conversation; where there is little room, in its place.
 
-import { lastOwn } from '../conversation.js';
+import { lastOwn } from '../messages/conversation.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { path } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Composer } from './composer.js';
-import { GuestNote } from './guests.js';
+import { GuestNote } from '../guests/guests_view.js';
 import { rows } from './message.js';
-import { MessageList } from './message_list.js';
-import { NotNotified } from './not_notified.js';
-import { EphemeralList } from './private_reply.js';
-import { Reader } from './reader.js';
+import { MessageList } from '../messages/message_list.js';
+import { NotNotified } from '../notifications/not_notified_view.js';
+import { EphemeralList } from '../commands/private_reply.js';
+import { Reader } from '../messages/reader.js';
 
 export class ThreadView {
   /** @param {import('../app.js').App} app */

@@ -2,7 +2,7 @@
 
 import { h, reconcile, say, set } from '../dom.js';
 import { t } from '../words.js';
-import { undoAction } from './undo.js';
+import { undoAction } from '../undo/undo.js';
 
 export class Toasts {
   constructor(app) {

@@ -5,7 +5,7 @@ import { h, iconButton } from '../dom.js';
 import { t } from '../words.js';
 import { begin, codify, put, wrap } from './field.js';
 import { openPicker } from './picker.js';
-import { shortcut } from './shortcut.js';
+import { shortcut } from '../ui/shortcut.js';
 
 /** @type {Record<string, (input: any) => void>} */
 const FORMATS = {

@@ -4,7 +4,7 @@ import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { FILES_MAX } from '../files.js';
 import { size, visible } from '../text.js';
 import { reason, t } from '../words.js';
-import { fileName } from './file_name.js';
+import { fileName } from '../attachments/file_name.js';
 
 export class Tray {
   /** @param {import('../app.js').App} app @param {() => void} onChange */

@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn every_command_of_the_web_client_works_or_has_an_alternative() {
-        let source = include_str!("../../../../node/assets/view/built_in_commands.js");
+        let source = include_str!("../../../../node/assets/commands/built_in_commands.js");
         let names =
             source.lines().filter_map(|it| Some(it.strip_prefix("  ['")?.split_once('\'')?.0));
         let mut missing =

@@ -1,0 +1,21 @@
+// Reads the API's paginated lists.
+
+const PAGE = 200;
+
+/**
+ * Returns the items of a list, or of its first pages if it is longer.
+ * @param {import('../app.js').App} app
+ * @param {string} path
+ * @param {number} pagesMax
+ * @returns {Promise<{items: any[], isComplete: boolean}>}
+ */
+export async function loadPages(app, path, pagesMax) {
+  const first = `${path}${path.includes('?') ? '&' : '?'}limit=${PAGE}`;
+  let { items, next } = await app.get(first);
+  for (let count = 1; next && count < pagesMax; count += 1) {
+    const page = await app.get(`${first}&after=${encodeURIComponent(next)}`);
+    items = items.concat(page.items);
+    next = page.next;
+  }
+  return { items, isComplete: !next };
+}

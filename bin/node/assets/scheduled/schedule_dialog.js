@@ -1,0 +1,79 @@
+// The dialog that sets the time of a message or a reminder, and the ways to it.
+
+import { ApiError } from '../api.js';
+import { h } from '../dom.js';
+import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, zoneName } from '../time/local_time.js';
+import { parseReminder } from './reminder_text.js';
+import { parseInvocation } from '../commands/slash_commands.js';
+import { t } from '../words.js';
+import { confirmBroadcast } from '../composer/broadcast.js';
+import { field, input, openForm, select } from '../ui/forms.js';
+
+/** @typedef {import('../app.js').App} App */
+
+/** @type {Record<string, (now: Date) => Date>} */
+const PRESETS = {
+  soon: (now) => new Date(now.getTime() + 20 * MINUTE_MS),
+  hour: (now) => new Date(now.getTime() + 60 * MINUTE_MS),
+  tomorrow: (now) => daysLater(now, 1),
+  monday: (now) => daysLater(now, 7 - ((now.getDay() + 6) % 7)),
+};
+
+/**
+ * @param {App} app
+ * @param {import('./scheduled.js').Draft & {kind?: string, note?: string}} draft `note` says why the dialog asks
+ * @returns {Promise<boolean>} whether it was saved
+ */
+export function openSchedule(app, draft) {
+  const kind = draft.kind ?? (draft.to ? 'message' : 'reminder');
+  const kept = draft.at && Date.parse(draft.at) > app.clock.now() ? new Date(draft.at) : null;
+  const options = [...Object.keys(PRESETS), 'custom'].map((name) => [name, t(`scheduled.at.${name}`)]);
+  const preset = select('preset', options, kept ? 'custom' : kind === 'message' ? 'tomorrow' : 'hour');
+  const [day, time] = ['date', 'time'].map((type) => input(type, { type, oninput: () => (preset.value = 'custom') }));
+  const fill = () => {
+    const date = PRESETS[preset.value]?.(new Date(app.clock.now())) ?? kept;
+    if (date) [day.value, time.value] = fieldsOf(date);
+  };
+  preset.addEventListener('change', fill);
+  fill();
+  const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message }, draft.text);
+  const every = select('every', ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]), draft.every);
+  const mayRepeat = kind === 'reminder';
+  const fields = [
+    ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
+    field(t('scheduled.when'), preset, zoneName()),
+    h('div', { class: 'two' }, field(t('scheduled.date'), day), field(t('scheduled.time'), time)),
+    ...(mayRepeat ? [field(t('scheduled.repeat'), every)] : []),
+    field(t(`scheduled.text.${kind}`), text),
+  ];
+  return new Promise((resolve) => {
+    let saving = Promise.resolve(false);
+    const submit = async () => {
+      const saved = app.scheduled.save({ ...draft, text: text.value, every: mayRepeat ? every.value : undefined }, firstOccurrence(localTime(day.value, time.value), every.value));
+      saving = saved.then(() => true, () => false);
+      await saved;
+    };
+    // The user may close the dialog while the request is running.
+    openForm({ title: t(`scheduled.new.${kind}`), action: t('scheduled.save') }, fields, submit).addEventListener('close', () => resolve(saving));
+  });
+}
+
+/** Schedules the text of a message box, which keeps it until then. @param {import('../view/composer.js').Composer} composer */
+export async function sendLater(composer) {
+  const { app, draft, label, answering, input: { value: text } } = composer;
+  if (composer.tray.uploads.length > 0) return app.toast(new ApiError(400, 'scheduled_files'));
+  if (parseInvocation(text)) return app.toast(new ApiError(400, 'scheduled_command'));
+  if ((await confirmBroadcast(composer, text)) === false) return;
+  const { reply_to, thread_only } = composer.on.place?.() ?? {};
+  if (!label || !(await openSchedule(app, { to: label, text, message: answering ?? reply_to, thread_only }))) return;
+  if (composer.draft === draft) composer.answer(null);
+  composer.runner.clearDraft(draft, text);
+}
+
+/** Runs `/remind`, and asks for the time unless the text has a clear one. @param {App} app @param {string} typed */
+export async function remind(app, typed) {
+  const people = { me: app.store.me?.name ?? '', isPerson: (/** @type {string} */ name) => app.people.known.has(name) };
+  const { text, at, every, suggestion } = parseReminder(typed, new Date(app.clock.now()), people);
+  if (at) return app.scheduled.save({ text, every }, at);
+  return openSchedule(app, { text, every, at: suggestion?.toISOString(), note: typed === '' ? undefined : t('scheduled.unclear') });
+}
