@@ -173,8 +173,9 @@ mod tests {
     #[test]
     fn every_command_of_the_web_client_works_or_has_an_alternative() {
         let source = include_str!("../../../../node/assets/commands/built_in_commands.js");
+        let entries = source.split("\n  [").skip(1);
         let names =
-            source.lines().filter_map(|it| Some(it.strip_prefix("  ['")?.split_once('\'')?.0));
+            entries.filter_map(|it| Some(it.trim_start().strip_prefix('\'')?.split_once('\'')?.0));
         let mut missing =
             Vec::from_iter(names.filter(|it| COMMANDS.iter().all(|(own, ..)| own != it)));
         missing.sort_unstable();
