@@ -1,0 +1,10 @@
+// Prettier's defaults with longer lines. Scripts in `.mjs` files use double quotes, and all others single quotes.
+
+export default {
+  printWidth: 120,
+  singleQuote: true,
+  // Tests search the files in `lang/` for quoted keys.
+  quoteProps: 'preserve',
+  embeddedLanguageFormatting: 'off',
+  overrides: [{ files: '../../**/*.mjs', options: { singleQuote: false } }],
+};
