@@ -43,7 +43,13 @@ worker.addEventListener('fetch', (event) => {
     // A response that comes too late for this load still replaces the cached build.
     event.waitUntil(response.then((page) => saveShell(page.clone())).catch(() => {}));
     const isReload = cache === 'no-cache' || cache === 'reload';
-    event.respondWith(isReload ? networkFirst(PAGE, response) : pageForSnapshot().catch(() => undefined).then((page) => page ?? networkFirst(PAGE, response)));
+    event.respondWith(
+      isReload
+        ? networkFirst(PAGE, response)
+        : pageForSnapshot()
+            .catch(() => undefined)
+            .then((page) => page ?? networkFirst(PAGE, response)),
+    );
   } else if (pathname === PAGE_ICON) {
     event.respondWith(networkFirst(PAGE_ICON, fetch(event.request)));
   }
@@ -63,7 +69,10 @@ worker.addEventListener('notificationclick', (event) => {
  * @param {ExtendableEvent & {addRoutes?: (rule: object) => Promise<void>}} event
  */
 async function bypassApi(event) {
-  await event.addRoutes?.({ condition: { urlPattern: { protocol: '*', hostname: '*', port: '*', pathname: '/v1/*' } }, source: 'network' });
+  await event.addRoutes?.({
+    condition: { urlPattern: { protocol: '*', hostname: '*', port: '*', pathname: '/v1/*' } },
+    source: 'network',
+  });
 }
 
 /** @param {string} path */
@@ -74,7 +83,9 @@ function download(path) {
 /** Returns the cached page, if this device has a snapshot for it to show. */
 async function pageForSnapshot() {
   const databases = await indexedDB.databases();
-  return databases.some(({ name }) => name === SNAPSHOT_DATABASE) ? caches.match(PAGE, { ignoreVary: true }) : undefined;
+  return databases.some(({ name }) => name === SNAPSHOT_DATABASE)
+    ? caches.match(PAGE, { ignoreVary: true })
+    : undefined;
 }
 
 /**
@@ -123,7 +134,14 @@ async function showPush(payload) {
   // The page's notification has the message text, which a push may lack. "Incoming call" is soon out of date, though.
   const isKept = duplicate !== undefined && !duplicate.data.call;
   const text = isKept ? duplicate : { title, body };
-  const options = { body: text.body, tag, lang, icon: NOTIFICATION_ICON, renotify: Boolean(tag) && !duplicate, data: { hash, message, call: call && !isKept } };
+  const options = {
+    body: text.body,
+    tag,
+    lang,
+    icon: NOTIFICATION_ICON,
+    renotify: Boolean(tag) && !duplicate,
+    data: { hash, message, call: call && !isKept },
+  };
   await worker.registration.showNotification(text.title, options);
 }
 

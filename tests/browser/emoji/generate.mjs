@@ -11,7 +11,17 @@ const require = createRequire(import.meta.url);
 export const OUTPUT = new URL("../../../bin/node/assets/data/emoji.json", import.meta.url);
 const LANGUAGES = ["en", "de"];
 /** Emojibase's group numbers. Group 2 has components, such as a skin tone by itself. */
-const GROUPS = { smileys: 0, people: 1, nature: 3, food: 4, travel: 5, activities: 6, objects: 7, symbols: 8, flags: 9 };
+const GROUPS = {
+  smileys: 0,
+  people: 1,
+  nature: 3,
+  food: 4,
+  travel: 5,
+  activities: 6,
+  objects: 7,
+  symbols: 8,
+  flags: 9,
+};
 const TONES = [1, 2, 3, 4, 5];
 
 /** Emojibase adds a variation selector to some emoji that need none. Nodes return reactions without it. */
@@ -30,7 +40,9 @@ function describe({ label, tags = [] }) {
 export function generate() {
   // Nodes expand GitHub's shortcodes.
   const shortcodes = require("emojibase-data/en/shortcodes/github.json");
-  const translations = LANGUAGES.map((code) => new Map(require(`emojibase-data/${code}/data.json`).map((emoji) => [emoji.hexcode, emoji])));
+  const translations = LANGUAGES.map(
+    (code) => new Map(require(`emojibase-data/${code}/data.json`).map((emoji) => [emoji.hexcode, emoji])),
+  );
   const all = [...translations[0].values()];
   const row = ({ emoji, hexcode, version, skins = [] }) => [
     fullyQualified(emoji),

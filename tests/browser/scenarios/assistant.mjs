@@ -20,7 +20,10 @@ export async function play(stage) {
   assert.deepEqual([url, headers], [await ann.at("secret").first().inputValue(), { Authorization: `Bearer ${token}` }]);
   await inspect(ann, "assistant-configuration");
   await ann.at("secret-done").click();
-  await ann.at("token").filter({ hasText: /AI assistant.*Read only.*Expires/ }).waitFor();
+  await ann
+    .at("token")
+    .filter({ hasText: /AI assistant.*Read only.*Expires/ })
+    .waitFor();
   await inspect(ann, "assistant-panel");
 
   const { client, call } = await connectAssistant(url, token);

@@ -8,7 +8,8 @@ import { eventually } from "../stage/wait.mjs";
 
 const PEOPLE = 22;
 const [ONE, TWO, THUMB] = ["1\ufe0f\u20e3", "2\ufe0f\u20e3", "\u{1f44d}"];
-const react = (account, { id }, emoji) => account.must("PUT", `/v1/messages/${id}/reactions/${encodeURIComponent(emoji)}`);
+const react = (account, { id }, emoji) =>
+  account.must("PUT", `/v1/messages/${id}/reactions/${encodeURIComponent(emoji)}`);
 
 export async function play(stage) {
   const { ann, api, ben } = await pair(stage);
@@ -41,14 +42,22 @@ async function polls(ann, phone, api, ben) {
   const [poll] = await api.history("#general");
   assert.equal(poll.text, `\u{1f4ca} Lunch on **Friday**?\n${ONE} Pizza\n${TWO} Salad <b>`);
   for (const emoji of [ONE, THUMB]) await react(ben, poll, emoji);
-  const shows = (...expected) => eventually(`the votes are ${expected}`, async () => {
-    const options = await ann.at("poll-option").evaluateAll((all) => all.map((it) => `${it.querySelector("button").dataset.count} ${it.style.getPropertyValue("--share")}`));
-    return options.join() === expected.join();
-  });
+  const shows = (...expected) =>
+    eventually(`the votes are ${expected}`, async () => {
+      const options = await ann
+        .at("poll-option")
+        .evaluateAll((all) =>
+          all.map((it) => `${it.querySelector("button").dataset.count} ${it.style.getPropertyValue("--share")}`),
+        );
+      return options.join() === expected.join();
+    });
   await shows("1 100%", "0 0%");
   await ann.at("poll-option").nth(1).getByRole("button").press("Enter");
   await shows("1 50%", "1 50%");
-  await eventually("the vote is a reaction", async () => (await api.history("#general"))[0].reactions[TWO]?.[0] === "ann");
+  await eventually(
+    "the vote is a reaction",
+    async () => (await api.history("#general"))[0].reactions[TWO]?.[0] === "ann",
+  );
   await ann.page.locator(".poll-option:last-child button:focus").waitFor();
   await ann.page.locator(`.reactions [data-emoji="${THUMB}"]:only-child`).waitFor();
   await inspect(ann, "poll");
@@ -71,7 +80,10 @@ async function reactions(ann, api, ben) {
   await ann.at("open-threads").click();
   await react(ben, reply, THUMB);
   await ann.message("tomorrow").locator('.reaction[data-count="1"]').click();
-  await eventually("she has reacted in Threads", async () => (await api.must("GET", `/v1/messages/${reply.id}`)).reactions[THUMB].length === 2);
+  await eventually(
+    "she has reacted in Threads",
+    async () => (await api.must("GET", `/v1/messages/${reply.id}`)).reactions[THUMB].length === 2,
+  );
   await inspect(ann, "threads-reactions");
 }
 
@@ -82,12 +94,24 @@ async function pinnedLinks(ann, phone, ben) {
   await ben.send("#general", "the last line");
   await ann.sees("the last line");
   await ann.at("messages").evaluate((it) => (it.scrollTop -= 200));
-  await ann.at("sticky-date").getByText(/Today|Yesterday/).waitFor();
+  await ann
+    .at("sticky-date")
+    .getByText(/Today|Yesterday/)
+    .waitFor();
   const position = async () => (await ann.message("the last line").boundingBox()).y;
   const before = await position();
   await ben.must("PUT", `/v1/messages/${pinned.id}/pin`);
   for (const person of [ann, phone]) await person.at("pinned-links").getByText("status.test").waitFor();
-  assert.deepEqual(await ann.at("pinned-links").getByRole("link").evaluateAll((all) => all.map((it) => [it.textContent, it.href])), [["runbookwiki.test", "https://wiki.test/runbook"], ["status.test", "https://status.test/"]]);
+  assert.deepEqual(
+    await ann
+      .at("pinned-links")
+      .getByRole("link")
+      .evaluateAll((all) => all.map((it) => [it.textContent, it.href])),
+    [
+      ["runbookwiki.test", "https://wiki.test/runbook"],
+      ["status.test", "https://status.test/"],
+    ],
+  );
   await eventually("the messages stay in place", async () => Math.abs((await position()) - before) <= 1);
   await inspect(phone, "pinned-links-phone");
 
@@ -140,7 +164,10 @@ async function notifications(ann, phone, api, ben) {
   });
   await ann.openSettings("notifications");
   await ann.at("default-level").selectOption("all");
-  await eventually("the default is stored", async () => (await api.must("GET", "/v1/me/preferences")).items.notify === "all");
+  await eventually(
+    "the default is stored",
+    async () => (await api.must("GET", "/v1/me/preferences")).items.notify === "all",
+  );
   await ben.send("#general", "without a mention");
   await ann.at("told").getByText("without a mention").waitFor({ state: "attached" });
   const notes = () => ann.page.evaluate(() => globalThis.notes);
@@ -149,7 +176,11 @@ async function notifications(ann, phone, api, ben) {
   const sample = await notes();
   await inspect(ann, "notification-settings");
   // A tone that follows another too soon is left out.
-  await eventually("a message plays the tone", async () => (await ben.send("@ann", "ping")) && (await new Promise((done) => setTimeout(done, 500)).then(notes)) > sample);
+  await eventually(
+    "a message plays the tone",
+    async () =>
+      (await ben.send("@ann", "ping")) && (await new Promise((done) => setTimeout(done, 500)).then(notes)) > sample,
+  );
   await ann.at("sound").uncheck();
 
   const levels = async () => Object.values((await api.must("GET", "/v1/me/preferences")).items);
@@ -168,9 +199,15 @@ async function notifications(ann, phone, api, ben) {
 
 async function broadcast(ann, api) {
   await ann.open("#general");
-  await ann.at("conversation-pane").getByText(`${PEOPLE + 2} members`).waitFor();
+  await ann
+    .at("conversation-pane")
+    .getByText(`${PEOPLE + 2} members`)
+    .waitFor();
   await ann.say("@channel lunch is here");
-  await ann.at("confirm-dialog").getByText(`Notify ${PEOPLE + 1} people?`).waitFor();
+  await ann
+    .at("confirm-dialog")
+    .getByText(`Notify ${PEOPLE + 1} people?`)
+    .waitFor();
   await inspect(ann, "broadcast");
   await ann.at("cancel").click();
   await boxHolds(ann, "@channel lunch is here");
@@ -216,7 +253,12 @@ async function closing(ann, phone, api, ben) {
 async function conversion(stage, ann, api, bensApi) {
   await api.must("POST", "/v1/channels", { name: "plans" });
   const { id } = await api.send("#plans", "the secret plan");
-  for (const [method, path] of [["POST", "channels/plans/join"], ["PUT", `messages/${id}/saved`], ["POST", "channels/plans/leave"]]) await bensApi.must(method, `/v1/${path}`);
+  for (const [method, path] of [
+    ["POST", "channels/plans/join"],
+    ["PUT", `messages/${id}/saved`],
+    ["POST", "channels/plans/leave"],
+  ])
+    await bensApi.must(method, `/v1/${path}`);
   const ben = await stage.person(1, { hash: "#/c/plans" });
   await ben.signIn("ben", stage.director.password);
   await ben.sees("the secret plan");
@@ -235,5 +277,8 @@ async function conversion(stage, ann, api, bensApi) {
   await ann.confirm();
   await ann.at("notice").getByText("ann made the channel private.").waitFor();
   await ben.page.getByText("#plans is no longer available.").waitFor();
-  await eventually("nothing of it is left", async () => !(await ben.page.locator("body").textContent()).includes("secret plan"));
+  await eventually(
+    "nothing of it is left",
+    async () => !(await ben.page.locator("body").textContent()).includes("secret plan"),
+  );
 }

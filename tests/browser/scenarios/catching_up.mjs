@@ -30,7 +30,11 @@ async function keywords(ann, account, cleo) {
 
   await ann.at("open-activity").click();
   const view = ann.at("activity-view");
-  const lists = (...texts) => eventually(`Activity lists ${texts}`, async () => String(await view.locator(".gist").allTextContents()) === String(texts));
+  const lists = (...texts) =>
+    eventually(
+      `Activity lists ${texts}`,
+      async () => String(await view.locator(".gist").allTextContents()) === String(texts),
+    );
   const mention = "Office closed · We are moving, @ann";
   await lists("İPTAL edildi", "db down 🔥", mention);
   assert.deepEqual(await view.locator("mark").allTextContents(), ["İPTAL", "db down", "🔥", "@ann"]);
@@ -49,10 +53,21 @@ async function sections(stage, ann, account) {
   const other = await stage.person(2);
   await other.signIn("ann", stage.director.password);
   await account.must("POST", "/v1/channels", { name: "plans" });
-  const show = (expected) => eventually(`the sections are ${expected}`, async () => {
-    const found = (person) => person.at("own-section").evaluateAll((all) => all.map((it) => [it.querySelector("h2").textContent, ...[...it.querySelectorAll("a")].map((row) => row.dataset.conversation)].join(" ")));
-    return String(await found(other)) === expected && String(await found(ann)) === expected;
-  });
+  const show = (expected) =>
+    eventually(`the sections are ${expected}`, async () => {
+      const found = (person) =>
+        person
+          .at("own-section")
+          .evaluateAll((all) =>
+            all.map((it) =>
+              [
+                it.querySelector("h2").textContent,
+                ...[...it.querySelectorAll("a")].map((row) => row.dataset.conversation),
+              ].join(" "),
+            ),
+          );
+      return String(await found(other)) === expected && String(await found(ann)) === expected;
+    });
   const submit = async (name) => {
     await ann.at("form-dialog").locator("[name=name]").fill(name);
     await ann.at("form-submit").click();
@@ -69,19 +84,31 @@ async function sections(stage, ann, account) {
   await show("Daily <work> #talk,Später #plans");
   await navigate(ann, "#/");
   await inspect(ann, "sections");
-  for (const [action, expected] of [["up", "Später #plans,Daily <work> #talk"], ["delete", "Später #plans"]]) {
+  for (const [action, expected] of [
+    ["up", "Später #plans,Daily <work> #talk"],
+    ["delete", "Später #plans"],
+  ]) {
     await ann.at("section-menu").nth(1).click();
     await ann.at(`section-${action}`).click();
     await show(expected);
   }
   await other.row("#talk").waitFor();
   await account.must("POST", "/v1/channels/plans/leave");
-  await eventually("nothing is left of both", async () => !Object.keys((await account.must("GET", "/v1/me/preferences")).items).some((key) => key.startsWith("in-section:")));
+  await eventually(
+    "nothing is left of both",
+    async () =>
+      !Object.keys((await account.must("GET", "/v1/me/preferences")).items).some((key) =>
+        key.startsWith("in-section:"),
+      ),
+  );
   await other.page.close();
 
   const keys = Array.from({ length: SECTIONS_MAX - 1 }, (_, number) => `/v1/me/preferences/section:${number}`);
   for (const key of keys) await account.must("PUT", key, { value: "9 more" });
-  await ann.at("own-section").nth(SECTIONS_MAX - 1).waitFor();
+  await ann
+    .at("own-section")
+    .nth(SECTIONS_MAX - 1)
+    .waitFor();
   await ann.at("sidebar-menu").click();
   await ann.at("new-section").click();
   await submit("One too many");
@@ -121,7 +148,9 @@ async function unreads(stage, ann, account, cleo) {
   await keyboard.press("ArrowDown");
   await hasFocus("#talk");
   await keyboard.press("r");
-  await group("#talk").getByText(`line ${MESSAGES_MAX - 1}`).waitFor();
+  await group("#talk")
+    .getByText(`line ${MESSAGES_MAX - 1}`)
+    .waitFor();
   await ann.unread("#talk", 1);
   await keyboard.press("r");
   await hasFocus("@cleo");
@@ -149,7 +178,10 @@ async function quietHours(ann, account) {
   await ann.at("quiet-error").getByText("two different times").waitFor();
   assert.equal((await account.must("GET", "/v1/me/preferences")).items.quiet, undefined);
   await ann.at("quiet-to").fill("07:00");
-  await ann.page.locator(".panel", { has: ann.at("quiet-to") }).getByTestId("days-change").waitFor();
+  await ann.page
+    .locator(".panel", { has: ann.at("quiet-to") })
+    .getByTestId("days-change")
+    .waitFor();
   await inspect(ann, "quiet-hours");
   await ann.at("open-pause").click();
   await ann.at("pause-30").click();

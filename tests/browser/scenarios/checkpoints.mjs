@@ -13,7 +13,10 @@ export async function play(stage) {
   await owner.must("DELETE", `/v1/messages/${id}`);
 
   await ann.at("banner").getByText("Checkpoints are failing").click();
-  await ann.at("remarks").getByText(/node 2, .* erasure waits.*does not load/).waitFor();
+  await ann
+    .at("remarks")
+    .getByText(/node 2, .* erasure waits.*does not load/)
+    .waitFor();
   await inspect(ann, "failing-checkpoints");
   await ben.say("chat goes on");
   await ben.seesSent("chat goes on");

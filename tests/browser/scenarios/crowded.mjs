@@ -39,7 +39,10 @@ export async function play(stage) {
   await eventually("another node stores the read marker", isRead);
 
   // The `company` benchmark simulates this: a page that resumes reloads nothing.
-  assert.deepEqual(new Set([...over_http, ...socket.requests].filter((path) => path.startsWith("/v1/") && path !== "/v1/cluster")), new Set(["/v1/direct/ben/read"]));
+  assert.deepEqual(
+    new Set([...over_http, ...socket.requests].filter((path) => path.startsWith("/v1/") && path !== "/v1/cluster")),
+    new Set(["/v1/direct/ben/read"]),
+  );
   assert.ok(socket.sent.some((frame) => frame.type === "quiet"));
   assert.ok(socket.sent.some((frame) => frame.body?.as_of));
 

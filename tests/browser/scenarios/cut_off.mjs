@@ -15,7 +15,14 @@ export async function play(stage) {
   await owner.isConnected();
 
   await owner.page.goto(`${owner.url}/#/cluster`);
-  await owner.at("remarks").getByText(/Node 1 is running, but node \d cannot reach it over UDP/).waitFor();
+  await owner
+    .at("remarks")
+    .getByText(/Node 1 is running, but node \d cannot reach it over UDP/)
+    .waitFor();
   await owner.at("cluster-links").getByText("UDP blocked").first().waitFor();
-  await owner.at("cluster-links").getByText(/^\d+ ms, 0% loss$/).first().waitFor();
+  await owner
+    .at("cluster-links")
+    .getByText(/^\d+ ms, 0% loss$/)
+    .first()
+    .waitFor();
 }

@@ -84,7 +84,9 @@ async function eventIsMissed(stage, ben, cleo) {
   const account = await stage.account("ben").login();
   await eventually("ben's read mark is stored", async () => {
     const { items } = await account.must("GET", "/v1/conversations");
-    return items.some((/** @type {{conversation: string, unread: number}} */ one) => one.conversation === "#plans" && one.unread === 0);
+    return items.some(
+      (/** @type {{conversation: string, unread: number}} */ one) => one.conversation === "#plans" && one.unread === 0,
+    );
   });
   await ben.page.evaluate(() => {
     const { parse } = JSON;

@@ -41,7 +41,8 @@ export async function play(stage) {
 }
 
 const composer = (person, pane = "conversation-pane") => person.at(pane).getByTestId("composer");
-const holds = (field, text) => eventually(`the composer holds "${text}"`, async () => (await field.inputValue()) === text);
+const holds = (field, text) =>
+  eventually(`the composer holds "${text}"`, async () => (await field.inputValue()) === text);
 
 /** A founder who signed up without the token can still use the owner link. */
 async function becomesTheOwner(ann, password, ownerToken, api) {
@@ -88,7 +89,10 @@ async function attachSlowly(person, pane) {
   let release;
   const released = new Promise((resolve) => (release = resolve));
   await person.page.route("**/v1/files", (route) => released.then(() => route.continue()), { times: 1 });
-  await person.at(pane).getByTestId("attach-input").setInputFiles({ name: "plan.txt", mimeType: "text/plain", buffer: Buffer.from("plan") });
+  await person
+    .at(pane)
+    .getByTestId("attach-input")
+    .setInputFiles({ name: "plan.txt", mimeType: "text/plain", buffer: Buffer.from("plan") });
   return release;
 }
 
@@ -104,7 +108,13 @@ async function editsWhileAnUploadWaits(ann, api) {
   await composer(ann).press("Enter");
   await ann.sees("earlier, edited");
   await holds(composer(ann), "");
-  assert.deepEqual((await api.history("#other")).map(({ text, files = [] }) => [text, files.length]), [["earlier, edited", 0], ["the caption", 1]]);
+  assert.deepEqual(
+    (await api.history("#other")).map(({ text, files = [] }) => [text, files.length]),
+    [
+      ["earlier, edited", 0],
+      ["the caption", 1],
+    ],
+  );
 }
 
 async function keepsAFailedEdit(stage, ann) {
@@ -137,7 +147,10 @@ async function sendsAnUploadAfterARename(ann, api, root) {
   await ann.open("#other");
   release();
   const sent = await eventually("the reply is sent", async () => (await api.history("#aims"))[1]);
-  assert.deepEqual([sent.text, sent.files[0].name, sent.thread, sent.thread_only], ["in the thread", "plan.txt", root.seq, true]);
+  assert.deepEqual(
+    [sent.text, sent.files[0].name, sent.thread, sent.thread_only],
+    ["in the thread", "plan.txt", root.seq, true],
+  );
 }
 
 /** Pages of the collapsed view join up, although their `seq` numbers have gaps. */
@@ -145,7 +158,12 @@ async function loadsPastThreadReplies(ann, api) {
   await api.must("POST", "/v1/channels", { name: "busy" });
   const roots = await Promise.all(Array.from({ length: 10 }, (_, index) => api.send("#busy", `root ${index}`)));
   for (let round = 0; round < 6; round += 1) {
-    await Promise.all(roots.flatMap(({ id }, index) => [api.send("#busy", "reply", { reply_to: id, thread_only: true }), api.send("#busy", `message ${round} ${index}`)]));
+    await Promise.all(
+      roots.flatMap(({ id }, index) => [
+        api.send("#busy", "reply", { reply_to: id, thread_only: true }),
+        api.send("#busy", `message ${round} ${index}`),
+      ]),
+    );
   }
   await api.send("#busy", "reply", { reply_to: roots[0].id, thread_only: true });
   await ann.open("#busy");
@@ -153,7 +171,10 @@ async function loadsPastThreadReplies(ann, api) {
   await api.send("#busy", "live");
   await ann.sees("live");
   const expected = (await api.history("#busy")).filter((message) => !message.thread_only).map(({ seq }) => seq);
-  assert.deepEqual((await ann.shown()).map(({ seq }) => seq), expected);
+  assert.deepEqual(
+    (await ann.shown()).map(({ seq }) => seq),
+    expected,
+  );
 }
 
 /** A response from before the channel was archived arrives after the event, and must not undo it. */
@@ -189,7 +210,10 @@ async function followsLinks(stage, api) {
 
   const { id, seq } = await api.send("#secret", "linked");
   const reply = await api.send("#secret", "linked reply", { reply_to: id, thread_only: true });
-  for (const [hash, text] of [[`#/c/secret/${seq}`, "linked"], [`#/m/${reply.id}`, "linked reply"]]) {
+  for (const [hash, text] of [
+    [`#/c/secret/${seq}`, "linked"],
+    [`#/m/${reply.id}`, "linked reply"],
+  ]) {
     const person = await stage.person(1, { hash });
     await person.signIn("ben", password);
     await person.message(text).and(person.page.locator(".target")).waitFor();

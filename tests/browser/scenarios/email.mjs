@@ -212,7 +212,11 @@ async function removesAddress(ben) {
 
 async function mailsClaimLink(stage, ann, owner, mailbox) {
   const { id } = await owner.must("POST", "/v1/import", { digest: "ab".repeat(32) });
-  await owner.must("POST", "/v1/import/steps", { import: id, first: 0, steps: [{ type: "account", name: "olga" }, { type: "finish" }] });
+  await owner.must("POST", "/v1/import/steps", {
+    import: id,
+    first: 0,
+    steps: [{ type: "account", name: "olga" }, { type: "finish" }],
+  });
   await ann.at("open-team").click();
   await ann.page.locator('[data-testid="person"][data-user="olga"]').getByTestId("claim-link").click();
   await ann.at("confirm-other").click();

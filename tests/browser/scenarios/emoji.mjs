@@ -16,7 +16,10 @@ const PARTY = encodeURIComponent("🎉");
 
 export async function play(stage) {
   // This is no unit test, because those run without npm packages.
-  assert.ok(readFileSync(OUTPUT, "utf8") === generate(), "the emoji data is outdated: run `node tests/browser/emoji/generate.mjs`");
+  assert.ok(
+    readFileSync(OUTPUT, "utf8") === generate(),
+    "the emoji data is outdated: run `node tests/browser/emoji/generate.mjs`",
+  );
   const { password, ownerToken } = stage.director;
   const api = await stage.account("ann").register(ownerToken);
   for (const name of ["talk", "data"]) await api.must("POST", "/v1/channels", { name });
@@ -33,7 +36,9 @@ export async function play(stage) {
   await browsesByKeyboard(ann);
   await ann.at("skin-tone").selectOption("4");
   const frames = [];
-  ann.page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(JSON.parse(payload).type)));
+  ann.page.on("websocket", (socket) =>
+    socket.on("framereceived", ({ payload }) => frames.push(JSON.parse(payload).type)),
+  );
   await ann.page.reload();
   await ann.isIn("ann");
   await seesTheCrowd(ann, crowd, id);
@@ -67,7 +72,8 @@ async function addCrowd(api, stage) {
 }
 
 async function inBatches(crowd, act) {
-  for (let start = 0; start < crowd.length; start += AT_ONCE) await Promise.all(crowd.slice(start, start + AT_ONCE).map(act));
+  for (let start = 0; start < crowd.length; start += AT_ONCE)
+    await Promise.all(crowd.slice(start, start + AT_ONCE).map(act));
 }
 
 function seesParties(ann, count) {
@@ -92,7 +98,10 @@ async function agreesWithTheNodes(api) {
     const batch = pairs.slice(start, start + SHORTCODES_PER_MESSAGE);
     const { id } = await api.send("#data", batch.map(([shortcode]) => shortcode).join(" "));
     const { rich } = await api.must("GET", `/v1/messages/${id}?format=rich`);
-    assert.deepEqual(rich[0].children.filter(({ type }) => type === "emoji").map(({ text, value }) => [text, value]), batch);
+    assert.deepEqual(
+      rich[0].children.filter(({ type }) => type === "emoji").map(({ text, value }) => [text, value]),
+      batch,
+    );
   }
   // Nodes accept any single pictograph, so the longest sequence of a version is the one that tests their table.
   const longest = new Map();

@@ -95,7 +95,13 @@ async function unreads(stage, ann, api, ben) {
   await phone.signIn("ann", stage.director.password);
   await navigate(phone, "#/unreads");
   await phone.at("unread-group").getByTestId("replies").waitFor();
-  assert.deepEqual(await phone.at("unreads-view").locator("h1, .feed-place a").evaluateAll((all) => all.map((it) => it.scrollWidth > it.clientWidth)), [false, false]);
+  assert.deepEqual(
+    await phone
+      .at("unreads-view")
+      .locator("h1, .feed-place a")
+      .evaluateAll((all) => all.map((it) => it.scrollWidth > it.clientWidth)),
+    [false, false],
+  );
   await inspect(phone, "unreads-german");
   await phone.page.context().close();
 
@@ -163,7 +169,11 @@ async function manyChannels(stage, ann, api, ben) {
   stage.nodesMayDie();
   await ann.page.context().setOffline(true);
   await ann.at("open-finder").click();
-  for (const [typed, found] of [["billing", "sales-billing"], ["unreads", "Unreads"], ["sales bill", "sales-billing"]]) {
+  for (const [typed, found] of [
+    ["billing", "sales-billing"],
+    ["unreads", "Unreads"],
+    ["sales bill", "sales-billing"],
+  ]) {
     await ann.at("finder-input").fill(typed);
     await ann.at("finder").getByRole("option").first().getByText(found).waitFor();
   }

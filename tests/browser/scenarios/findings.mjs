@@ -7,11 +7,17 @@ export async function play(stage) {
   const { ann } = await stage.trio("plans");
   stage.nodesMayDie();
   await stage.director.kill(3);
-  for (const [language, text] of [["en", "Node 3 is down"], ["de", "Knoten 3 ist ausgefallen"]]) {
+  for (const [language, text] of [
+    ["en", "Node 3 is down"],
+    ["de", "Knoten 3 ist ausgefallen"],
+  ]) {
     await ann.page.evaluate((code) => localStorage.setItem("holdfast-language", code), language);
     await ann.page.reload();
     await ann.at("banner").getByText(text).click();
-    await ann.at("remarks").getByText(/If the host of node 3 is lost, .*chatctl cluster replace 3/).waitFor();
+    await ann
+      .at("remarks")
+      .getByText(/If the host of node 3 is lost, .*chatctl cluster replace 3/)
+      .waitFor();
     await ann.at("remarks").locator('a[href$="/help/findings/node_down"]').waitFor();
     await inspect(ann, `dead-node-${language}`);
   }

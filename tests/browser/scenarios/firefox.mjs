@@ -129,7 +129,10 @@ async function chatThroughFailover(stage, ann, ben) {
   await ben.send("#ops", "Yes.");
   await ann.sees(SENT, "Yes.");
   assert.notEqual(await connectedNode(ann), node);
-  assert.deepEqual((await ben.history("#ops")).map(({ text }) => text), ["Still there?", "Yes."]);
+  assert.deepEqual(
+    (await ben.history("#ops")).map(({ text }) => text),
+    ["Still there?", "Yes."],
+  );
   // The address bar still names this node, so a reload needs it.
   await stage.director.start(node);
 }

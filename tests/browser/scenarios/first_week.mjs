@@ -58,7 +58,10 @@ async function catchesUp(ann, api, ben) {
   await ann.at("feed-reply").click();
   await ann.page.keyboard.type("my ");
   await reply("fourth");
-  await eventually("the root and every unread reply are shown", async () => (await ann.at("feed-item").getByTestId("message-text").count()) === 5);
+  await eventually(
+    "the root and every unread reply are shown",
+    async () => (await ann.at("feed-item").getByTestId("message-text").count()) === 5,
+  );
   await ann.page.keyboard.type("answer");
   await inspect(ann, "threads");
   await ann.page.keyboard.press("Enter");
@@ -72,15 +75,27 @@ async function catchesUp(ann, api, ben) {
     await ann.at(`${view}-view`).getByTestId("read-all").click();
     await ann.at(`${view}-badge`).waitFor({ state: "hidden" });
   }
-  await eventually("the thread is read", async () => (await api.must("GET", "/v1/threads?unread=true")).items.length === 0);
+  await eventually(
+    "the thread is read",
+    async () => (await api.must("GET", "/v1/threads?unread=true")).items.length === 0,
+  );
   const { items } = await api.must("GET", "/v1/conversations");
-  assert.deepEqual(items.map((it) => [it.conversation, it.unread_collapsed, it.mentions]), [["#general", 2, 0], ["@ben", 1, 0]]);
+  assert.deepEqual(
+    items.map((it) => [it.conversation, it.unread_collapsed, it.mentions]),
+    [
+      ["#general", 2, 0],
+      ["@ben", 1, 0],
+    ],
+  );
 }
 
 async function usesTheKeyboard(ann) {
   const { keyboard } = ann.page;
   await keyboard.press("Control+k");
-  assert.deepEqual(await ann.at("finder-item").evaluateAll((all) => all.map(({ dataset }) => dataset.target)), ["@ben", "#general"]);
+  assert.deepEqual(await ann.at("finder-item").evaluateAll((all) => all.map(({ dataset }) => dataset.target)), [
+    "@ben",
+    "#general",
+  ]);
   await inspect(ann, "switcher");
   await ann.at("finder-item").last().click();
   await ann.message("ordinary").getByTestId("message-text").click();
@@ -90,7 +105,12 @@ async function usesTheKeyboard(ann) {
   await boxHolds(ann, "sure thing @ben ");
   await keyboard.press("Enter");
   await ann.sent("sure thing").getByText("@Ben O'Neil").waitFor();
-  for (const [key, testid] of [["F6", "conversation"], ["F6", "messages"], ["F6", "composer"], ["Shift+F6", "messages"]]) {
+  for (const [key, testid] of [
+    ["F6", "conversation"],
+    ["F6", "messages"],
+    ["F6", "composer"],
+    ["Shift+F6", "messages"],
+  ]) {
     await keyboard.press(key);
     assert.equal(await ann.page.evaluate(() => document.activeElement.dataset.testid), testid);
   }
@@ -105,15 +125,27 @@ async function reacts(ann, ben) {
   for (const emoji of ["🎉", "✅"]) await ben.must("PUT", `${path}/reactions/${encodeURIComponent(emoji)}`);
   await ann.page.reload();
   await message.waitFor();
-  assert.deepEqual(await ann.at("reaction").evaluateAll((all) => all.map(({ dataset }) => dataset.emoji)), ["👍", "🎉", "✅"]);
+  assert.deepEqual(await ann.at("reaction").evaluateAll((all) => all.map(({ dataset }) => dataset.emoji)), [
+    "👍",
+    "🎉",
+    "✅",
+  ]);
 }
 
 async function opensFiles(stage, ann, ben) {
-  const send = async (filename, filetype, bytes) => ben.send("#general", filename, { files: [await upload(ben, Buffer.from(bytes), { filename, filetype })] });
-  await send("build.log", "application/octet-stream", `\u001b[31m<b>error</b>\u001b[0m\r\n${"next line\n".repeat(1_000)}`);
+  const send = async (filename, filetype, bytes) =>
+    ben.send("#general", filename, { files: [await upload(ben, Buffer.from(bytes), { filename, filetype })] });
+  await send(
+    "build.log",
+    "application/octet-stream",
+    `\u001b[31m<b>error</b>\u001b[0m\r\n${"next line\n".repeat(1_000)}`,
+  );
   await ann.at("file-excerpt").getByText("error").waitFor();
   assert.equal(await ann.at("file-excerpt").textContent(), `<b>error</b>${"\nnext line".repeat(4)}`);
-  for (const [kind, name] of [["audio", "tone.ogg"], ["video", "clip.webm"]]) {
+  for (const [kind, name] of [
+    ["audio", "tone.ogg"],
+    ["video", "clip.webm"],
+  ]) {
     const { id } = await send(name, "application/octet-stream", image(name));
     await ann.sent(name).getByTestId("play").click();
     const player = ann.page.locator(kind);
@@ -121,7 +153,9 @@ async function opensFiles(stage, ann, ben) {
     await player.evaluate((it) => (it.currentTime = 30));
     await ben.must("PUT", `/v1/messages/${id}/pin`);
     await ann.sent(name).getByTestId("pinned").waitFor();
-    await eventually(`${name} plays on after seeking`, () => player.evaluate((it) => it.currentTime > 30 && !it.paused));
+    await eventually(`${name} plays on after seeking`, () =>
+      player.evaluate((it) => it.currentTime > 30 && !it.paused),
+    );
   }
   await inspect(ann, "files");
 
@@ -131,7 +165,9 @@ async function opensFiles(stage, ann, ben) {
 
   // A node without a seal key issues no tickets, so the page holds the file itself.
   stage.mayBeRefused(409);
-  await ann.page.route("**/ticket", (route) => route.fulfill({ status: 409, json: { error: { code: "no_seal_key" } } }));
+  await ann.page.route("**/ticket", (route) =>
+    route.fulfill({ status: 409, json: { error: { code: "no_seal_key" } } }),
+  );
   // A page under another name gets an address whose type no browser runs as a document.
   await ann.page.evaluate(() => {
     const create = URL.createObjectURL;
@@ -140,14 +176,21 @@ async function opensFiles(stage, ann, ben) {
     Object.defineProperty(navigator, "pdfViewerEnabled", { value: true });
     window.open = () => ({ document: document.implementation.createHTMLDocument(), location: { replace() {} } });
   });
-  for (const [name, testid, type] of [["page.mp4", "play", "video/mp4"], ["page.pdf", "open-pdf", "application/pdf"], ["page.html", "file", "application/octet-stream"]]) {
+  for (const [name, testid, type] of [
+    ["page.mp4", "play", "video/mp4"],
+    ["page.pdf", "open-pdf", "application/pdf"],
+    ["page.html", "file", "application/octet-stream"],
+  ]) {
     await send(name, "text/html", "<script>alert(1)</script>");
     await ann.sent(name).getByTestId(testid).click();
     assert.equal(await eventually(`${name} is opened`, () => ann.page.evaluate(() => window.blobTypes.pop())), type);
   }
   await ann.sent("page.mp4").getByText("This browser cannot play the file.").waitFor();
 
-  const gif = Buffer.concat([Buffer.from("R0lGODlhAQABAIAAAAAAAP///ywAAAAAAQABAAACAUwAOw==", "base64"), Buffer.alloc(70_000)]);
+  const gif = Buffer.concat([
+    Buffer.from("R0lGODlhAQABAIAAAAAAAP///ywAAAAAAQABAAACAUwAOw==", "base64"),
+    Buffer.alloc(70_000),
+  ]);
   await ann.at("attach-input").setInputFiles({ name: "large.gif", mimeType: "image/gif", buffer: gif });
   await ann.say("an animation");
   await ann.sent("an animation").getByTestId("play-mark").waitFor();

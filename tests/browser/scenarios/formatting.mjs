@@ -53,7 +53,10 @@ async function typesCode(ann, ben) {
   await ann.page.keyboard.type("a[:100:2] in #op");
   await ann.at("hint").getByText("#ops").waitFor();
   await ann.page.keyboard.type("\n\n");
-  await eventually("the channel is completed", async () => (await ben.history("#talk")).at(-1).text === "a[:100:2] in #ops ");
+  await eventually(
+    "the channel is completed",
+    async () => (await ben.history("#talk")).at(-1).text === "a[:100:2] in #ops ",
+  );
 }
 
 async function seesTextAsTyped(ann, ben) {
@@ -70,14 +73,23 @@ async function seesTextAsTyped(ann, ben) {
 async function seesADocument(ann, ben) {
   const message = byId(ann, (await ben.send("#talk", DOCUMENT)).id);
   assert.equal(await message.locator(".heading").innerText(), "Release plan 🚀");
-  assert.equal(await message.getByRole("link", { name: "the runbook" }).getAttribute("href"), "https://wiki.example.org/runbook");
+  assert.equal(
+    await message.getByRole("link", { name: "the runbook" }).getAttribute("href"),
+    "https://wiki.example.org/runbook",
+  );
   assert.equal(await message.getByTestId("link-host").innerText(), "(wiki.example.org)");
   await message.getByTestId("channel-link").waitFor();
   assert.deepEqual(await message.getByTestId("channel-link").allInnerTexts(), ["#ops"]);
-  assert.deepEqual(await message.locator(".task").evaluateAll((all) => all.map((one) => one.ariaLabel)), ["Done", "Not done"]);
+  assert.deepEqual(await message.locator(".task").evaluateAll((all) => all.map((one) => one.ariaLabel)), [
+    "Done",
+    "Not done",
+  ]);
   assert.deepEqual(await message.locator("th, td").allInnerTexts(), ["node", "free", "one", "12 GB"]);
   await message.locator(".token-keyword", { hasText: "let" }).waitFor();
-  const [code, button] = [await message.locator("pre").boundingBox(), await message.getByTestId("copy-code").boundingBox()];
+  const [code, button] = [
+    await message.locator("pre").boundingBox(),
+    await message.getByTestId("copy-code").boundingBox(),
+  ];
   assert.ok(button.x >= code.x + code.width, "the copy button covers no code");
   for (const colorScheme of ["dark", "light"]) {
     await ann.page.emulateMedia({ colorScheme });
@@ -110,7 +122,10 @@ async function seesOneHeart(ann, ben) {
   const heart = byId(ann, id).getByTestId("reaction");
   assert.equal(await heart.getAttribute("data-emoji"), "\u2764\ufe0f");
   await heart.click();
-  await eventually("both have one reaction", async () => (await ben.history("#talk")).at(-1).reactions["\u2764\ufe0f"].length === 2);
+  await eventually(
+    "both have one reaction",
+    async () => (await ben.history("#talk")).at(-1).reactions["\u2764\ufe0f"].length === 2,
+  );
   assert.equal(await heart.getAttribute("data-count"), "2");
   assert.equal(await byId(ann, id).locator("strong").count(), 1, "reacting keeps the formatting");
 }

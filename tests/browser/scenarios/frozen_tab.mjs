@@ -11,7 +11,9 @@ export async function play(stage) {
   await ann.signUp("ann", password, ownerToken);
   await ann.createChannel("talk");
   let hasStalled = false;
-  await ann.page.route("**/v1/files/*", (route) => (route.request().headers()["upload-offset"] > 0 ? (hasStalled = true) : route.continue()));
+  await ann.page.route("**/v1/files/*", (route) =>
+    route.request().headers()["upload-offset"] > 0 ? (hasStalled = true) : route.continue(),
+  );
   const contents = Buffer.alloc(1 << 20, "frozen");
   await attach(ann, "large.bin", contents);
   await ann.say("with a file");
@@ -23,7 +25,10 @@ export async function play(stage) {
   await second.seesSent("after it");
   const account = await stage.account("ann").login();
   const history = await account.history("#talk");
-  assert.deepEqual(history.map(({ text }) => text), ["with a file", "after it"]);
+  assert.deepEqual(
+    history.map(({ text }) => text),
+    ["with a file", "after it"],
+  );
   assert.ok(contents.equals(await account.bytes(`/v1/files/${history[0].files[0].id}`)));
 
   await second.page.addInitScript(() => delete HTMLElement.prototype.showPopover);

@@ -71,7 +71,11 @@ async function invite(stage, admin, owner) {
   await eventually("members join the default channel", () => general.isChecked());
   await admin.at("tab-email").click();
   await admin.at("invite-role").selectOption("guest");
-  assert.deepEqual([await general.isChecked(), await general.isEnabled()], [false, true], "guests get no default channel");
+  assert.deepEqual(
+    [await general.isChecked(), await general.isEnabled()],
+    [false, true],
+    "guests get no default channel",
+  );
   await dialog.getByLabel("#project").check();
   await admin.at("guest-end").fill(new Date(Date.now() + 30 * DAY_MS).toISOString().slice(0, 10));
   const rows = `${ADDRESS}\tmanager@customer.example\tGuest\nnobody@\t\t\nformer@customer.example\t\tDeactivated`;
@@ -109,7 +113,10 @@ async function invite(stage, admin, owner) {
 
 async function join(stage, { node, hash }) {
   const gina = await stage.person(node, { hash });
-  await gina.at("sign-guest").getByText(/as a guest.*Your access ends on/).waitFor();
+  await gina
+    .at("sign-guest")
+    .getByText(/as a guest.*Your access ends on/)
+    .waitFor();
   await inspect(gina, "guest-sign-up");
   await gina.signUp("gina", stage.director.password);
   await gina.isAt("#project");
@@ -149,7 +156,13 @@ async function seesOnlyHerPart(gina) {
   await gina.page.keyboard.press("Escape");
   await gina.at("composer").fill("/");
   await gina.at("hint").first().waitFor();
-  assert.deepEqual(await gina.at("hint").locator("bdi").allTextContents(), ["/dm", "/status", "/remind", "/poll", "/leave"]);
+  assert.deepEqual(await gina.at("hint").locator("bdi").allTextContents(), [
+    "/dm",
+    "/status",
+    "/remind",
+    "/poll",
+    "/leave",
+  ]);
   await gina.at("composer").fill("");
   await gina.act("welcome to the project", "react");
   await gina.at("picker").waitFor();
@@ -203,13 +216,24 @@ async function losesAccess(stage, gina, owner, hash) {
   await gina.isIn("gina");
   await gina.seesSent("the contract is ready");
   stage.mayBeRefused(401, 422);
-  await eventually("the end is set", async () => (await owner.call("PATCH", "/v1/admin/users/gina", { until: new Date(Date.now() + END_IN_MS).toISOString() })).status === 200);
+  await eventually(
+    "the end is set",
+    async () =>
+      (await owner.call("PATCH", "/v1/admin/users/gina", { until: new Date(Date.now() + END_IN_MS).toISOString() }))
+        .status === 200,
+  );
   await director.kill(leader);
   // A page that was reconnecting may not have received the new end.
-  await gina.at("sign-notice").getByText(/Your (guest access|session) has ended/).waitFor();
+  await gina
+    .at("sign-notice")
+    .getByText(/Your (guest access|session) has ended/)
+    .waitFor();
   assert.equal(await gina.at("message").count(), 0, "no message is left in the document");
   await inspect(gina, "guest-ended");
-  await eventually("the new leader suspends her", async () => (await owner.must("GET", "/v1/users?match=gina")).items[0].suspended);
+  await eventually(
+    "the new leader suspends her",
+    async () => (await owner.must("GET", "/v1/users?match=gina")).items[0].suspended,
+  );
   stage.mayBeRefused(403);
   await enterPassword(gina, "gina", director.password);
   await seesError(gina, "sign-error", "account_suspended");
@@ -232,6 +256,11 @@ async function adminExtendsAccess(stage, admin, gina) {
   await admin.at("form-submit").click();
   await row.getByText("Guest access until").waitFor({ state: "detached" });
   await admin.at("team-audit").click();
-  for (const text of ["The guest access of gina ended", "adam set the guest access of gina to end on", "adam removed the end date of gina"]) await admin.at("audit").getByText(text).waitFor();
+  for (const text of [
+    "The guest access of gina ended",
+    "adam set the guest access of gina to end on",
+    "adam removed the end date of gina",
+  ])
+    await admin.at("audit").getByText(text).waitFor();
   await gina.signIn("gina", stage.director.password);
 }

@@ -42,6 +42,9 @@ export async function play(stage) {
   await page.setViewportSize({ width: 360, height: 800 });
   for (const link of await page.locator("#all-pages a").evaluateAll((all) => all.map((it) => it.href))) {
     await page.goto(link);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${link} is wider than a phone`);
+    assert.ok(
+      await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth),
+      `${link} is wider than a phone`,
+    );
   }
 }

@@ -21,7 +21,9 @@ export async function play(stage) {
     await person.sees("a test message");
     await person.at("composer").fill("a draft");
   }
-  await eventually("the draft is stored", () => phone.page.evaluate(() => localStorage.getItem("holdfast-drafts")?.includes("#general|id")));
+  await eventually("the draft is stored", () =>
+    phone.page.evaluate(() => localStorage.getItem("holdfast-drafts")?.includes("#general|id")),
+  );
   await phone.page.goto("about:blank");
 
   const finish = await beginImport(owner);
@@ -48,9 +50,20 @@ async function beginImport(owner) {
   await apply({ type: "account", name: "ann", merge: true }, { type: "account", name: "ben", display_name: "Ben Old" });
   const [ann, ben] = await ids("accounts");
   const shared = { type: "conversation", created: OLD, members: [ann, ben] };
-  await apply({ ...shared, kind: "public", name: "general", replace: true }, { ...shared, kind: "direct", name: "ann-ben" });
+  await apply(
+    { ...shared, kind: "public", name: "general", replace: true },
+    { ...shared, kind: "direct", name: "ann-ben" },
+  );
   const [conversation] = await ids("conversations");
-  const message = (seq, author, text, more) => ({ type: "message", conversation, seq, author, text, time: new Date(Date.parse(OLD) + seq * 1000).toISOString(), ...more });
+  const message = (seq, author, text, more) => ({
+    type: "message",
+    conversation,
+    seq,
+    author,
+    text,
+    time: new Date(Date.parse(OLD) + seq * 1000).toISOString(),
+    ...more,
+  });
   return () =>
     apply(
       message(1, ben, "the old budget, @ann"),
@@ -89,8 +102,13 @@ async function seesHistory(ann, owner) {
 
   // One line separates the imported messages from the others.
   const line = ann.at("messages").getByRole("button", { name: "End of the imported history" });
-  const tops = await Promise.all([ann.message("just before the move"), line, native].map(async (row) => (await row.boundingBox()).y));
-  assert.deepEqual(tops, tops.toSorted((one, other) => one - other));
+  const tops = await Promise.all(
+    [ann.message("just before the move"), line, native].map(async (row) => (await row.boundingBox()).y),
+  );
+  assert.deepEqual(
+    tops,
+    tops.toSorted((one, other) => one - other),
+  );
   await line.press("Enter");
   await ann.at("imported-note").getByText("imported the messages above").press("Escape");
   await ann.at("imported-note").waitFor({ state: "detached" });
@@ -113,7 +131,10 @@ async function searches(ann) {
   await eventually("the message is indexed", async () => {
     if ((await ann.at("search-hit").count()) > 0) return true;
     await ann.at("search-input").press("Enter");
-    await ann.at("search-panel").getByText(/^(\d+ results?|No results)/).waitFor();
+    await ann
+      .at("search-panel")
+      .getByText(/^(\d+ results?|No results)/)
+      .waitFor();
     return false;
   });
   assert.match(await ann.at("search-hit").innerText(), /2019/);
@@ -146,7 +167,8 @@ async function issuesClaimLink(ann) {
   const { hash } = new URL(await ann.at("link").inputValue());
   await ann.page.keyboard.press("Escape");
   await ann.at("team-audit").click();
-  for (const text of ["ann started an import", "ann finished an import", "ann created 1 claim link"]) await ann.at("audit").getByText(text).waitFor();
+  for (const text of ["ann started an import", "ann finished an import", "ann created 1 claim link"])
+    await ann.at("audit").getByText(text).waitFor();
   return hash;
 }
 

@@ -8,15 +8,21 @@ import { text as readText } from "node:stream/consumers";
 import { violations } from "./access.mjs";
 
 const ALERT = {
-  attachments: [{
-    color: "#d00000",
-    pretext: "An alert is *firing*",
-    title: "Disk full",
-    title_link: "https://alerts.example.org/1",
-    text: "Only `2%` left",
-    fields: [{ title: "Host", value: "db1", short: true }, { title: "Severity", value: "page", short: true }, { title: "Runbook", value: "Delete old logs" }],
-    footer: "Prometheus",
-  }],
+  attachments: [
+    {
+      color: "#d00000",
+      pretext: "An alert is *firing*",
+      title: "Disk full",
+      title_link: "https://alerts.example.org/1",
+      text: "Only `2%` left",
+      fields: [
+        { title: "Host", value: "db1", short: true },
+        { title: "Severity", value: "page", short: true },
+        { title: "Runbook", value: "Delete old logs" },
+      ],
+      footer: "Prometheus",
+    },
+  ],
 };
 
 export async function play(stage) {
@@ -51,7 +57,9 @@ async function startReceiver() {
     const text = new URLSearchParams(body).get("text");
     commands.push(text);
     const reply = { text: `Deploying *${text}*`, response_type: text === "production" ? "in_channel" : "ephemeral" };
-    response.writeHead(text === "broken" ? 500 : 200, { "content-type": "application/json" }).end(JSON.stringify(reply));
+    response
+      .writeHead(text === "broken" ? 500 : 200, { "content-type": "application/json" })
+      .end(JSON.stringify(reply));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   return { server, commands, url: `http://127.0.0.1:${server.address().port}` };
@@ -90,7 +98,10 @@ async function personalToken(stage, ben) {
   const script = stage.account("ben");
   script.token = await ben.page.evaluate(() => navigator.clipboard.readText());
   assert.equal(await takeSecret(ben), script.token);
-  await ben.at("token").filter({ hasText: /Backup script.*Read only.*Expires.*Never used/ }).waitFor();
+  await ben
+    .at("token")
+    .filter({ hasText: /Backup script.*Read only.*Expires.*Never used/ })
+    .waitFor();
   assert.equal((await script.must("GET", "/v1/me")).name, "ben");
   assert.equal((await script.call("POST", "/v1/messages", { to: "#ops", text: "hi" })).json.error.code, "token_scope");
   await ben.at("token-revoke").click();
@@ -112,7 +123,11 @@ async function setUpBot(ann, receiver) {
   await takeSecret(ann);
   await submit(ann, bot.getByTestId("webhook-set"), { url: `${receiver.url}/events`, word: "ship" }, { on: "word" });
   assert.match(await takeSecret(ann), /^whsec_/);
-  await submit(ann, bot.getByTestId("command-add"), { name: "/deploy", url: `${receiver.url}/command`, description: "Deploy a service" });
+  await submit(ann, bot.getByTestId("command-add"), {
+    name: "/deploy",
+    url: `${receiver.url}/command`,
+    description: "Deploy a service",
+  });
   assert.match(await takeSecret(ann), /^whsec_/);
   await bot.getByTestId("command").getByText("/deploy").waitFor();
 }
@@ -125,10 +140,15 @@ async function incomingWebhook(ann, ben) {
 
   const card = ben.at("card");
   await ben.at("card-pretext").locator("strong").getByText("firing").waitFor();
-  assert.equal(await card.getByRole("link", { name: "Disk full" }).getAttribute("href"), "https://alerts.example.org/1");
+  assert.equal(
+    await card.getByRole("link", { name: "Disk full" }).getAttribute("href"),
+    "https://alerts.example.org/1",
+  );
   assert.equal(await card.evaluate((element) => getComputedStyle(element).borderLeftColor), "rgb(208, 0, 0)");
   assert.equal(await ben.at("message").getByText("Prometheus").count(), 1, "the text is not shown beside the cards");
-  const [host, severity, runbook] = await Promise.all([0, 1, 2].map((index) => ben.at("card-field").nth(index).boundingBox()));
+  const [host, severity, runbook] = await Promise.all(
+    [0, 1, 2].map((index) => ben.at("card-field").nth(index).boundingBox()),
+  );
   assert.ok(host.y === severity.y && runbook.y > host.y && runbook.width > 2 * host.width, "short fields share a row");
   await ben.at("message").getByTestId("bot-tag").waitFor();
 
@@ -148,7 +168,12 @@ async function slashCommands(ann, owner, receiver) {
   await composer.press("Tab");
   await composer.pressSequentially("staging");
   await composer.press("Enter");
-  await ann.at("command-reply").filter({ hasText: "Only visible to you" }).locator("strong").getByText("staging").waitFor();
+  await ann
+    .at("command-reply")
+    .filter({ hasText: "Only visible to you" })
+    .locator("strong")
+    .getByText("staging")
+    .waitFor();
   assert.equal(await composer.inputValue(), "");
 
   await ann.say("/deploy broken");
@@ -164,7 +189,10 @@ async function slashCommands(ann, owner, receiver) {
     await ann.seesSent(text);
   }
   assert.deepEqual(receiver.commands, ["staging", "broken", "production"]);
-  assert.deepEqual((await owner.history("#ops")).slice(1).map(({ text }) => text), ["Deploying **production**", ...texts]);
+  assert.deepEqual(
+    (await owner.history("#ops")).slice(1).map(({ text }) => text),
+    ["Deploying **production**", ...texts],
+  );
 }
 
 async function botTags(ann) {

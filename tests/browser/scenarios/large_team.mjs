@@ -14,7 +14,11 @@ export async function play(stage) {
   const sized = (count) => Math.ceil(count / settings.divisor);
   const writer = await stage.account("writer").register(ownerToken);
   for (const name of ["many", "few"]) await stage.account(name).register();
-  const channels = Array.from({ length: sized(300) }, (_, number) => ["writer", "many", ...(number < sized(10) ? ["few"] : [])]);
+  const channels = Array.from({ length: sized(300) }, (_, number) => [
+    "writer",
+    "many",
+    ...(number < sized(10) ? ["few"] : []),
+  ]);
   await importTeam(writer, { people: sized(1_000), channels, messages: sized(50_000) });
   const open = async (name) => {
     const person = await stage.person(1, { hash: "#/c/room-0" });
@@ -29,12 +33,14 @@ export async function play(stage) {
     return values.sort((one, other) => one - other)[values.length >> 1];
   };
   /** Both pages get the same messages, so they are measured under the same load. */
-  const costRatio = (one, other) => medianOf(async () => {
-    const [first, second] = await cpuTimes([one, other], async () => {
-      for (let number = 0; number < sized(10); number += 1) await Promise.all([writer.send("#room-0", "one more"), pause(250)]);
+  const costRatio = (one, other) =>
+    medianOf(async () => {
+      const [first, second] = await cpuTimes([one, other], async () => {
+        for (let number = 0; number < sized(10); number += 1)
+          await Promise.all([writer.send("#room-0", "one more"), pause(250)]);
+      });
+      return first / second;
     });
-    return first / second;
-  });
 
   const [page, small] = [await open("many"), await open("few")];
   const found = { channels: await costRatio(page, small) };
@@ -73,12 +79,16 @@ export async function play(stage) {
   await page.page.context().close();
 
   // The lists are as long as in use only if every channel has a last message.
-  await times(sized(300), (number) => writer.send(`#room-${number}`, `the latest message in room ${number}, of a usual length`));
+  await times(sized(300), (number) =>
+    writer.send(`#room-${number}`, `the latest message in room ${number}, of a usual length`),
+  );
   await writer.send("#room-0", "the very latest one");
   const [plain, keeping] = [await open("many"), await open("many")];
   await keeping.page.evaluate(() => (location.hash = "#/account/profile"));
   await keeping.at("keep-messages").check();
-  await eventually("the snapshot is written", async () => (await keeping.page.evaluate(storedText)).includes("the very latest one"));
+  await eventually("the snapshot is written", async () =>
+    (await keeping.page.evaluate(storedText)).includes("the very latest one"),
+  );
   found.snapshot = await medianOf(async () => {
     const [without, withOne] = [await slowStart(plain, true), await slowStart(keeping, false)];
     found.startKb = without.bytes / 1_000;
@@ -95,7 +105,11 @@ async function slowStart(person, waitsForPage) {
   // Without a snapshot, the service worker waits for the node, but its own requests would not be slowed down.
   await session.send("Network.setBypassServiceWorker", { bypass: waitsForPage });
   await session.send("Network.emulateNetworkConditions", SLOW_LINK);
-  await page.addInitScript(() => new MutationObserver(() => document.querySelector(".message") && (globalThis.firstMs ??= performance.now())).observe(document, { childList: true, subtree: true }));
+  await page.addInitScript(() =>
+    new MutationObserver(
+      () => document.querySelector(".message") && (globalThis.firstMs ??= performance.now()),
+    ).observe(document, { childList: true, subtree: true }),
+  );
   await page.goto(`${url}/#/c/room-0`);
   await person.isConnected();
   // The list of people is the last to arrive.
@@ -109,7 +123,12 @@ async function slowStart(person, waitsForPage) {
 /** The CPU time of each page's main thread since the page was loaded. */
 async function threadTimes(people) {
   await pause(SETTLE_MS);
-  return Promise.all(people.map(async ({ session }) => (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "ThreadTime").value));
+  return Promise.all(
+    people.map(
+      async ({ session }) =>
+        (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "ThreadTime").value,
+    ),
+  );
 }
 
 /** The part of it that the work causes. */

@@ -40,7 +40,8 @@ export async function play(stage) {
   const { message } = await call("post_message", { conversation: "@anna", text: "The minutes are ready" });
   assert.deepEqual((await call("search_messages", { query: "minutes" })).messages, [message]);
 
-  const input = "dn: cn=bob,cn=Users,dc=example,dc=org\nchangetype: modify\nreplace: userAccountControl\nuserAccountControl: 514\n";
+  const input =
+    "dn: cn=bob,cn=Users,dc=example,dc=org\nchangetype: modify\nreplace: userAccountControl\nuserAccountControl: 514\n";
   execFileSync("ldapmodify", ldapmodify, { input, env: { ...process.env, LDAPTLS_REQCERT: "never" } });
   await bob.at("sign-notice").getByText("Your session has ended.").waitFor();
   await assert.rejects(call("search_messages", { query: "minutes" }), { code: 401 });

@@ -67,8 +67,16 @@ export async function play(stage) {
     }
     await team.disturb();
     await pause(WATCH_MS);
-    const problems = [problem, ...(await Promise.all(users.map((each) => each.checkView(team)))), await user.compare(stage)];
-    failures.push(...problems.filter(Boolean).map((problem) => `seed ${SEED}, round ${round}, ${input} by ${user.name}: ${problem}`));
+    const problems = [
+      problem,
+      ...(await Promise.all(users.map((each) => each.checkView(team)))),
+      await user.compare(stage),
+    ];
+    failures.push(
+      ...problems
+        .filter(Boolean)
+        .map((problem) => `seed ${SEED}, round ${round}, ${input} by ${user.name}: ${problem}`),
+    );
   }
   assert.ok(failures.length === 0, failures.join("\n"));
 }
@@ -137,7 +145,11 @@ const INPUTS = {
     const { seq } = await team.post(channel);
     await user.openAtEnd(channel);
     await page.setViewportSize({ width: 700, height: 800 });
-    await pick([() => user.go(`#/c/${channel}/${seq}/thread`), () => page.keyboard.press("Control+Shift+F"), () => page.keyboard.press("Control+/")])();
+    await pick([
+      () => user.go(`#/c/${channel}/${seq}/thread`),
+      () => page.keyboard.press("Control+Shift+F"),
+      () => page.keyboard.press("Control+/"),
+    ])();
     await times(40, () => team.post(channel));
     await pause(WATCH_MS);
     await page.keyboard.press("Escape");
@@ -157,7 +169,10 @@ const INPUTS = {
   },
   async resize({ user, team, channel }) {
     await user.scrollBack(team, channel);
-    await user.person.page.setViewportSize({ width: pick(WIDTHS.filter((width) => width !== user.person.page.viewportSize().width)), height: 800 });
+    await user.person.page.setViewportSize({
+      width: pick(WIDTHS.filter((width) => width !== user.person.page.viewportSize().width)),
+      height: 800,
+    });
   },
   async back({ user, team, channel }) {
     await user.scrollBack(team, channel);
@@ -172,7 +187,10 @@ const INPUTS = {
     await tab.page.addInitScript(watchEyes);
     await tab.page.goto(`${tab.url}/#/c/${channel}`);
     let problem = null;
-    for (const [writing, other, text] of [[tab, user.person, "a draft"], [user.person, tab, ""]]) {
+    for (const [writing, other, text] of [
+      [tab, user.person, "a draft"],
+      [user.person, tab, ""],
+    ]) {
       await writing.at("composer").fill(text);
       await boxHolds(other, text).catch(({ message }) => (problem = message));
     }
@@ -191,7 +209,13 @@ const INPUTS = {
     let counts;
     const hasNoBadge = async () => {
       // Whoever is at the end already cannot scroll there, and takes the way up that the page offers.
-      await user.person.page.evaluate(() => document.querySelectorAll('.stage:has(> [data-testid="jump-newest"][hidden]) > [data-testid="jump-unread"]:not([hidden])').forEach((it) => it.click()));
+      await user.person.page.evaluate(() =>
+        document
+          .querySelectorAll(
+            '.stage:has(> [data-testid="jump-newest"][hidden]) > [data-testid="jump-unread"]:not([hidden])',
+          )
+          .forEach((it) => it.click()),
+      );
       await user.isIdle();
       await user.person.page.evaluate(() => [false, true].forEach((isThread) => globalThis.eyes.look(isThread, 1e6)));
       await user.isIdle();
@@ -199,7 +223,10 @@ const INPUTS = {
       counts = `${await user.person.row(`#${channel}`).getAttribute("data-unread")} and ${thread.unread}`;
       return counts === "0 and 0";
     };
-    return eventually("the badges are gone", hasNoBadge).then(() => null, () => `the channel and its thread keep ${counts} unread`);
+    return eventually("the badges are gone", hasNoBadge).then(
+      () => null,
+      () => `the channel and its thread keep ${counts} unread`,
+    );
   },
 };
 
@@ -216,7 +243,14 @@ class Team {
   }
 
   async post(channel, by = this.writer, more = {}) {
-    const message = { ...(await by.send(`#${channel}`, `message ${(this.count += 1)}${" that wraps".repeat(this.count % 5 === 0 ? 14 : 0)}`, more)), by };
+    const message = {
+      ...(await by.send(
+        `#${channel}`,
+        `message ${(this.count += 1)}${" that wraps".repeat(this.count % 5 === 0 ? 14 : 0)}`,
+        more,
+      )),
+      by,
+    };
     if (by === this.writer) this.messages.get(channel).push(message);
     return message;
   }
@@ -231,7 +265,10 @@ class Team {
   }
 
   async reply(channel, root) {
-    return this.post(channel, this.writer, { reply_to: (root ?? (await this.target(channel))).id, thread_only: below(4) > 0 });
+    return this.post(channel, this.writer, {
+      reply_to: (root ?? (await this.target(channel))).id,
+      thread_only: below(4) > 0,
+    });
   }
 
   async change(channel, method, path, body) {
@@ -252,7 +289,10 @@ class Team {
 
   async remove(channel) {
     const { id } = await this.change(channel, "DELETE", "");
-    this.messages.set(channel, this.messages.get(channel).filter((message) => message.id !== id));
+    this.messages.set(
+      channel,
+      this.messages.get(channel).filter((message) => message.id !== id),
+    );
   }
 }
 
@@ -271,7 +311,8 @@ class User {
   /** Marks everything as read on another device. */
   async readAll() {
     await this.api.must("POST", "/v1/read-all");
-    for (const [channel, upto] of await this.markers()) for (const key of [channel, `${channel} threads`]) this.mayHaveRead(key, upto);
+    for (const [channel, upto] of await this.markers())
+      for (const key of [channel, `${channel} threads`]) this.mayHaveRead(key, upto);
   }
 
   mayHaveRead(channel, upto) {
@@ -279,11 +320,16 @@ class User {
   }
 
   async markers() {
-    return (await this.api.must("GET", "/v1/conversations")).items.map(({ conversation, read_upto }) => [conversation.slice(1), read_upto]);
+    return (await this.api.must("GET", "/v1/conversations")).items.map(({ conversation, read_upto }) => [
+      conversation.slice(1),
+      read_upto,
+    ]);
   }
 
   isIdle() {
-    return eventually(`${this.name}'s page is idle`, () => this.person.page.evaluate(() => globalThis.watched.isIdle()));
+    return eventually(`${this.name}'s page is idle`, () =>
+      this.person.page.evaluate(() => globalThis.watched.isIdle()),
+    );
   }
 
   async go(hash) {
@@ -308,20 +354,30 @@ class User {
 
   /** Adds what a page has recorded. */
   async addEyes(page) {
-    const { seen, skipped } = await page.evaluate(() => ({ seen: globalThis.eyes.seen, skipped: globalThis.eyes.skipped }));
+    const { seen, skipped } = await page.evaluate(() => ({
+      seen: globalThis.eyes.seen,
+      skipped: globalThis.eyes.skipped,
+    }));
     for (const [key, seqs] of Object.entries(seen)) for (const seq of Object.keys(seqs)) this.seen.add(`${key} ${seq}`);
     for (const [key, upto] of Object.entries(skipped)) this.mayHaveRead(key, upto);
   }
 
   /** Returns a message that has become read although it was neither seen nor skipped. */
   async findUnseen(team) {
-    const [markers, threads] = [new Map(await this.markers()), (await this.api.must("GET", "/v1/threads?messages=false")).items];
+    const [markers, threads] = [
+      new Map(await this.markers()),
+      (await this.api.must("GET", "/v1/threads?messages=false")).items,
+    ];
     await this.addEyes(this.person.page);
     for (const [channel, messages] of team.messages) {
       for (const { seq, thread, thread_only } of messages) {
         const inThread = threads.find((it) => it.conversation === `#${channel}` && it.seq === thread)?.read_upto;
-        for (const [key, marker] of [[channel, thread_only ? 0 : markers.get(channel)], [`${channel} threads`, inThread]]) {
-          if (seq <= marker && seq > (this.read.get(key) ?? 0) && !this.seen.has(`${key} ${seq}`)) return (this.mayHaveRead(key, marker), `${key} ${seq}`);
+        for (const [key, marker] of [
+          [channel, thread_only ? 0 : markers.get(channel)],
+          [`${channel} threads`, inThread],
+        ]) {
+          if (seq <= marker && seq > (this.read.get(key) ?? 0) && !this.seen.has(`${key} ${seq}`))
+            return (this.mayHaveRead(key, marker), `${key} ${seq}`);
         }
       }
     }
@@ -332,7 +388,8 @@ class User {
   async scroll(by) {
     await this.isIdle();
     const anchor = await this.person.page.evaluate((pixels) => globalThis.eyes.look(false, pixels), by);
-    const last = anchor && (await this.api.must("GET", `/v1/channels/${anchor.channel}/messages?limit=1&collapsed=true`)).items[0];
+    const last =
+      anchor && (await this.api.must("GET", `/v1/channels/${anchor.channel}/messages?limit=1&collapsed=true`)).items[0];
     this.anchor = anchor && { ...anchor, isAtEnd: anchor.rows.some(({ seq }) => seq >= last.seq) };
   }
 
@@ -347,8 +404,14 @@ class User {
     const now = await this.person.page.evaluate(() => globalThis.eyes.look());
     if (!this.anchor || this.anchor.isAtEnd) return null;
     // Rows change their heights, so the view has moved only if every row has.
-    const isInPlace = (row) => now?.rows.some(({ seq, top, bottom }) => seq === row.seq && Math.min(Math.abs(top - row.top), Math.abs(bottom - row.bottom)) <= 2);
-    return this.anchor.rows.some(isInPlace) ? null : `${this.name}'s view has moved from ${JSON.stringify(this.anchor.rows[0])} to ${JSON.stringify(now?.rows[0])}`;
+    const isInPlace = (row) =>
+      now?.rows.some(
+        ({ seq, top, bottom }) =>
+          seq === row.seq && Math.min(Math.abs(top - row.top), Math.abs(bottom - row.bottom)) <= 2,
+      );
+    return this.anchor.rows.some(isInPlace)
+      ? null
+      : `${this.name}'s view has moved from ${JSON.stringify(this.anchor.rows[0])} to ${JSON.stringify(now?.rows[0])}`;
   }
 
   async compare(stage) {
@@ -358,13 +421,22 @@ class User {
     const view = await page.evaluate((isThread) => globalThis.eyes.look(isThread), isThread);
     const fresh = await stage.tab(page.context(), this.node, "assets/icon.svg");
     await fresh.page.addInitScript(markNothingAsRead);
-    await fresh.page.goto(`${fresh.url}/${view?.rows.length > 0 ? `${isThread ? hash : `#/c/${view.channel}`}/${view.rows[view.rows.length >> 1].seq}` : hash}`);
+    await fresh.page.goto(
+      `${fresh.url}/${view?.rows.length > 0 ? `${isThread ? hash : `#/c/${view.channel}`}/${view.rows[view.rows.length >> 1].seq}` : hash}`,
+    );
     await fresh.isIn(this.name);
     const seqs = view?.rows.map(({ seq }) => seq) ?? null;
     const both = async () => {
-      const [live, expected] = await Promise.all([page, fresh.page].map((it) => it.evaluate(shown, { seqs, parent: isThread ? ".thread" : ".main > :not([hidden])" })));
+      const [live, expected] = await Promise.all(
+        [page, fresh.page].map((it) =>
+          it.evaluate(shown, { seqs, parent: isThread ? ".thread" : ".main > :not([hidden])" }),
+        ),
+      );
       // The Threads view also keeps the replies that have been read since it opened.
-      return [hash === "#/threads" && expected.length > 0 ? live.filter((row) => expected.includes(row)) : live, expected];
+      return [
+        hash === "#/threads" && expected.length > 0 ? live.filter((row) => expected.includes(row)) : live,
+        expected,
+      ];
     };
     let pages;
     await eventually("both show the same", async () => isDeepStrictEqual(...(pages = await both()))).catch(() => {});
@@ -378,18 +450,31 @@ class User {
 /** Runs in the page. A route would miss the request that a page sends as it closes. */
 function markNothingAsRead() {
   const { fetch } = globalThis;
-  globalThis.fetch = async (url, options) => (url.endsWith("/read") ? new Response(null, { status: 204 }) : fetch(url, options));
+  globalThis.fetch = async (url, options) =>
+    url.endsWith("/read") ? new Response(null, { status: 204 }) : fetch(url, options);
 }
 
 /** Runs in the page: what each message shows. */
 function shown({ seqs, parent }) {
-  const rows = [...document.querySelectorAll(`${parent} .message`)].filter(({ dataset }) => seqs?.includes(Number(dataset.seq)) ?? true);
+  const rows = [...document.querySelectorAll(`${parent} .message`)].filter(
+    ({ dataset }) => seqs?.includes(Number(dataset.seq)) ?? true,
+  );
   // Unreads and Threads keep their cards in the order in which they appeared.
   const cardOf = (row) => row.closest(".card")?.dataset.conversation ?? row.closest(".card")?.dataset.id ?? "";
   rows.sort((one, other) => cardOf(one).localeCompare(cardOf(other)));
   const part = (row, testid) => row.querySelector(`[data-testid="${testid}"]`);
-  const reactions = (row) => [...row.querySelectorAll(".reaction")].map(({ dataset }) => dataset.emoji + dataset.count).sort();
-  return rows.map((row) => JSON.stringify([row.dataset.id, part(row, "message-text").textContent, row.dataset.edited, part(row, "pinned") !== null, part(row, "replies")?.dataset.count, reactions(row)]));
+  const reactions = (row) =>
+    [...row.querySelectorAll(".reaction")].map(({ dataset }) => dataset.emoji + dataset.count).sort();
+  return rows.map((row) =>
+    JSON.stringify([
+      row.dataset.id,
+      part(row, "message-text").textContent,
+      row.dataset.edited,
+      part(row, "pinned") !== null,
+      part(row, "replies")?.dataset.count,
+      reactions(row),
+    ]),
+  );
 }
 
 /** Runs in the page: delays its responses. */
@@ -402,15 +487,21 @@ function watchPage({ seed, delayMaxMs }) {
     try {
       const response = await fetch(url, options);
       const body = await response.arrayBuffer();
-      await new Promise((resolve) => setTimeout(resolve, ((state = (state * 75 + 74) % 65_537) % 4) * (delayMaxMs / 3)));
+      await new Promise((resolve) =>
+        setTimeout(resolve, ((state = (state * 75 + 74) % 65_537) % 4) * (delayMaxMs / 3)),
+      );
       return new Response(body.byteLength > 0 ? body : null, response);
     } finally {
       running -= Number(isCounted);
     }
   };
-  const isIdleNow = () => running === 0 && !document.querySelector('[aria-busy="true"]') && document.querySelector('[data-testid="banner"][data-state="connected"]');
+  const isIdleNow = () =>
+    running === 0 &&
+    !document.querySelector('[aria-busy="true"]') &&
+    document.querySelector('[data-testid="banner"][data-state="connected"]');
   const isIdle = async () => {
-    for (let frames = 0; frames < 4; frames += 1) if (!(await new Promise(requestAnimationFrame).then(isIdleNow))) return false;
+    for (let frames = 0; frames < 4; frames += 1)
+      if (!(await new Promise(requestAnimationFrame).then(isIdleNow))) return false;
     return true;
   };
   globalThis.watched = { isIdle };

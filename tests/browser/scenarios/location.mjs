@@ -6,9 +6,19 @@ import { image, locationTraces } from "../stage/images.mjs";
 import { eventually } from "../stage/wait.mjs";
 
 /** Browsers give HEIC files no image type. */
-const TYPES = { jpg: "image/jpeg", png: "image/png", webp: "image/webp", avif: "image/avif", heic: "application/octet-stream" };
+const TYPES = {
+  jpg: "image/jpeg",
+  png: "image/png",
+  webp: "image/webp",
+  avif: "image/avif",
+  heic: "application/octet-stream",
+};
 
-const photo = (extension) => ({ name: `gps.${extension}`, mimeType: TYPES[extension], buffer: image(`gps.${extension}`) });
+const photo = (extension) => ({
+  name: `gps.${extension}`,
+  mimeType: TYPES[extension],
+  buffer: image(`gps.${extension}`),
+});
 
 export async function play(stage) {
   const ann = await stage.person(1);
@@ -23,7 +33,10 @@ export async function play(stage) {
 
   const photos = Object.keys(TYPES).map(photo);
   await ann.at("attach-input").setInputFiles(photos);
-  await ann.page.locator('[data-testid="upload"][data-state="done"]').nth(photos.length - 1).waitFor();
+  await ann.page
+    .locator('[data-testid="upload"][data-state="done"]')
+    .nth(photos.length - 1)
+    .waitFor();
   await ann.say("Holiday");
   await ann.seesSent("Holiday");
   const [{ files }] = await ben.history("#plans");
@@ -58,11 +71,14 @@ export async function play(stage) {
 
 /** Decodes an image in the browser, and returns its size and pixels as they are displayed. */
 function render({ page }, bytes) {
-  return page.evaluate(async (numbers) => {
-    const bitmap = await createImageBitmap(new Blob([Uint8Array.from(numbers)]));
-    const { width, height } = bitmap;
-    const context = new OffscreenCanvas(width, height).getContext("2d");
-    context.drawImage(bitmap, 0, 0);
-    return { width, height, pixels: context.getImageData(0, 0, width, height).data.join() };
-  }, [...bytes]);
+  return page.evaluate(
+    async (numbers) => {
+      const bitmap = await createImageBitmap(new Blob([Uint8Array.from(numbers)]));
+      const { width, height } = bitmap;
+      const context = new OffscreenCanvas(width, height).getContext("2d");
+      context.drawImage(bitmap, 0, 0);
+      return { width, height, pixels: context.getImageData(0, 0, width, height).data.join() };
+    },
+    [...bytes],
+  );
 }

@@ -52,7 +52,10 @@ async function waitingMessage(stage, ann) {
   assert.equal(await ann.at("composer").inputValue(), "", "the message before it is not edited");
   await ann.page.context().setOffline(false);
   await ann.seesSent("a tpyo");
-  await eventually("it can be edited", async () => (await ann.at("composer").press("ArrowUp"), (await ann.at("composer").inputValue()) === "a tpyo"));
+  await eventually(
+    "it can be edited",
+    async () => (await ann.at("composer").press("ArrowUp"), (await ann.at("composer").inputValue()) === "a tpyo"),
+  );
 }
 
 async function pasteWhileEditing(ann) {
@@ -90,7 +93,13 @@ async function polls(ann, api, ben) {
 
   await edit(question, pizza, soup, "Vote by **noon**");
   await ann.at("poll-note").getByText("Vote by").waitFor();
-  assert.deepEqual(await ann.at("poll-option").getByTestId("reaction").evaluateAll((all) => all.map(({ dataset }) => dataset.emoji + dataset.count)), [`${VOTES[0]}1`, `${VOTES[2]}0`]);
+  assert.deepEqual(
+    await ann
+      .at("poll-option")
+      .getByTestId("reaction")
+      .evaluateAll((all) => all.map(({ dataset }) => dataset.emoji + dataset.count)),
+    [`${VOTES[0]}1`, `${VOTES[2]}0`],
+  );
 
   await edit(question, salad.replace(VOTES[1], VOTES[0]), soup);
   await ann.at("confirm-dialog").getByText("Pizza").waitFor();

@@ -66,7 +66,9 @@ async function withoutNode(stage) {
   const response = await ann.page.goto(`${ann.url}/#/c/plans`);
   assert.match(response.headers()["content-security-policy"], /trusted-types service-worker/);
   await ann.page.getByText("Cannot reach the server").waitFor();
-  await eventually("the icon is shown", () => ann.page.locator(".sign-card img").evaluate((image) => image.naturalWidth > 0));
+  await eventually("the icon is shown", () =>
+    ann.page.locator(".sign-card img").evaluate((image) => image.naturalWidth > 0),
+  );
   await ann.at("other-nodes").getByText("appear when the connection is back").waitFor();
   assert.deepEqual(await violations(ann, "offline"), []);
 
@@ -108,7 +110,8 @@ async function behindProxy(stage) {
 
     // The cache does not wait for a proxy that hangs, and the late response replaces it.
     const { promise: isReleased, resolve: release } = deferred();
-    proxy.pass = (request, response) => (request.url === "/" ? isReleased.then(() => pass(request, response)) : pass(request, response));
+    proxy.pass = (request, response) =>
+      request.url === "/" ? isReleased.then(() => pass(request, response)) : pass(request, response);
     assert.equal(await reload(), NEXT_BUILD);
     release();
     await cachesOnlyShell(cleo, build);
@@ -131,7 +134,9 @@ function passUpgraded(proxy, request, response, build) {
   const forwarded = proxy.ask(request);
   forwarded.on("error", () => response.destroy());
   forwarded.on("response", async (original) => {
-    const body = Buffer.concat(await original.toArray()).toString().replaceAll(build, NEXT_BUILD);
+    const body = Buffer.concat(await original.toArray())
+      .toString()
+      .replaceAll(build, NEXT_BUILD);
     const changed = { "holdfast-page": NEXT_BUILD, etag: `"${NEXT_BUILD}"`, "content-length": Buffer.byteLength(body) };
     response.writeHead(original.statusCode, { ...original.headers, ...changed }).end(body);
   });

@@ -24,9 +24,12 @@ export async function play(stage) {
 }
 
 async function submit(person, values, error) {
-  for (const [name, value] of Object.entries(values)) await person.at("form-dialog").locator(`[name="${name}"]`).fill(value);
+  for (const [name, value] of Object.entries(values))
+    await person.at("form-dialog").locator(`[name="${name}"]`).fill(value);
   await person.at("form-submit").click();
-  await (error ? person.at("form-error").getByText(error).waitFor() : person.at("form-dialog").waitFor({ state: "detached" }));
+  await (error
+    ? person.at("form-error").getByText(error).waitFor()
+    : person.at("form-dialog").waitFor({ state: "detached" }));
 }
 
 async function createsAGroup(ann) {
@@ -81,7 +84,8 @@ async function restrictsPosting(ann, ben, apis) {
   await inspect(ann, "posting");
   // The dialog has whole minutes only, so the API brings the items forward, while everyone may still post.
   for (const api of apis) {
-    for (const { id, text } of (await api.must("GET", "/v1/scheduled")).items) await api.must("PUT", `/v1/scheduled/${id}`, { text, at: new Date(Date.now() + 8_000) });
+    for (const { id, text } of (await api.must("GET", "/v1/scheduled")).items)
+      await api.must("PUT", `/v1/scheduled/${id}`, { text, at: new Date(Date.now() + 8_000) });
   }
   await ann.at("channel-save").click();
   await ben.page.getByText("Only moderators can post here.").waitFor();

@@ -160,7 +160,11 @@ function stored(ann) {
   return ann.page.evaluate(async () => {
     const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
     const database = await result(indexedDB.open("holdfast"));
-    return (await Promise.all([...database.objectStoreNames].map((name) => result(database.transaction(name).objectStore(name).count())))).join();
+    return (
+      await Promise.all(
+        [...database.objectStoreNames].map((name) => result(database.transaction(name).objectStore(name).count())),
+      )
+    ).join();
   });
 }
 

@@ -22,7 +22,10 @@ export async function play(stage) {
   await owner.must("PATCH", "/v1/admin/settings", { sso_signup: true, sso_group: "ldap" });
   const ann = await claimsLate(stage, owner, node, link);
 
-  const [olga, ben] = [await signIn(stage, node, "olga"), await signIn(stage, node, (await stage.account("ben").register()).name)];
+  const [olga, ben] = [
+    await signIn(stage, node, "olga"),
+    await signIn(stage, node, (await stage.account("ben").register()).name),
+  ];
   await owner.must("POST", "/v1/channels/history/invites", { user: "ben" });
   await owner.send("#history", "ask @ann");
   await navigate(ben, "#/d/ann");
@@ -51,7 +54,10 @@ export async function play(stage) {
   await ben.seesSent("written offline");
   await boxHolds(ben, "his draft");
   await ann.sent("written offline").getByText("plan.txt").waitFor();
-  assert.deepEqual((await (await stage.account("ben").login()).history("@ann")).map(({ text }) => text), ["before the rename", "written offline"]);
+  assert.deepEqual(
+    (await (await stage.account("ben").login()).history("@ann")).map(({ text }) => text),
+    ["before the rename", "written offline"],
+  );
   await oldLinksWork(ben);
 
   await ann.open("#history");
@@ -71,7 +77,14 @@ async function importAnn(owner) {
   const members = await ids("accounts");
   await apply({ type: "conversation", kind: "private", name: "history", created: "2024-01-01T00:00:00Z", members });
   const [conversation] = await ids("conversations");
-  await apply({ type: "message", conversation, seq: 1, author: members[0], time: "2024-01-02T00:00:00Z", text: "from Slack" });
+  await apply({
+    type: "message",
+    conversation,
+    seq: 1,
+    author: members[0],
+    time: "2024-01-02T00:00:00Z",
+    text: "from Slack",
+  });
   await apply({ type: "finish" });
   const [{ url }] = (await owner.must("POST", "/v1/admin/claim-links", { users: ["ann"] })).items;
   return new URL(url).hash;
@@ -128,10 +141,14 @@ async function oldLinksWork(ben) {
   await ben.sees("before the rename");
   await ben.page.goto("about:blank");
   // The list arrives after the page has learnt the new name.
-  await ben.page.route("**/v1/conversations?*", async (route) => {
-    await ben.page.waitForURL("**/#/d/anna", { timeout: 3_000 }).catch(() => {});
-    await route.continue();
-  }, { times: 1 });
+  await ben.page.route(
+    "**/v1/conversations?*",
+    async (route) => {
+      await ben.page.waitForURL("**/#/d/anna", { timeout: 3_000 }).catch(() => {});
+      await route.continue();
+    },
+    { times: 1 },
+  );
   await ben.page.goto(`${ben.url}/#/d/ann`);
   await ben.isAt("@anna");
   await ben.row("@anna").waitFor();
@@ -143,7 +160,10 @@ async function oldLinksWork(ben) {
 async function getsMail({ director }, ann, ben) {
   const name = Buffer.from(LONG_NAME).toString("base64");
   const input = `dn: cn=ann,cn=Users,dc=example,dc=org\nchangetype: modify\nreplace: mail\nmail: ${ADDRESS}\n-\nreplace: displayName\ndisplayName:: ${name}\n`;
-  execFileSync("ldapmodify", director.settings.ldapmodify, { input, env: { ...process.env, LDAPTLS_REQCERT: "never" } });
+  execFileSync("ldapmodify", director.settings.ldapmodify, {
+    input,
+    env: { ...process.env, LDAPTLS_REQCERT: "never" },
+  });
   await eventually("her name is whole", async () => (await ben.row("@anna").textContent()).includes(LONG_NAME));
   await navigate(ann, "#/account");
   await ann.at("email-current").getByText(ADDRESS).scrollIntoViewIfNeeded();

@@ -21,9 +21,12 @@ export async function play(stage) {
   await ann.scrollToTheBeginning();
 
   const row = (seq) => ann.at("messages").locator(`[data-seq="${seq}"]`);
-  const edge = (seq) => row(seq).evaluate((it) => it.getBoundingClientRect().bottom - it.closest(".messages").getBoundingClientRect().top);
+  const edge = (seq) =>
+    row(seq).evaluate((it) => it.getBoundingClientRect().bottom - it.closest(".messages").getBoundingClientRect().top);
   const stays = async (what, seq, change) => {
-    await ann.page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+    await ann.page.evaluate(
+      () => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))),
+    );
     const before = await edge(seq);
     await change();
     await pause(200);
@@ -37,7 +40,8 @@ export async function play(stage) {
   await scrollTo(60);
   await stays("opening search", 60, () => ann.page.keyboard.press("Control+Shift+F"));
   await stays("closing it", 60, () => ann.at("search-close").click());
-  for (const width of [390, 844, 1_360]) await stays(`a width of ${width}`, 60, () => ann.page.setViewportSize({ width, height: 800 }));
+  for (const width of [390, 844, 1_360])
+    await stays(`a width of ${width}`, 60, () => ann.page.setViewportSize({ width, height: 800 }));
   for (const hash of ["#/d/ben", "#/threads", "#/c/general/140"]) {
     await stays(`Back from ${hash}`, 60, async () => {
       await navigate(ann, hash);
@@ -66,5 +70,10 @@ async function threadsView(ann, api, ben) {
   await ann.page.locator(`[data-testid="feed-item"][data-id="${roots[1].id}"][data-unread="0"]`).waitFor();
   await pause(RELOAD_MS);
   const numbered = (text, count) => [text, ...Array.from({ length: count }, (_, index) => `${text} ${index + 1}`)];
-  assert.deepEqual(await cards.getByTestId("message-text").allTextContents(), [...numbered("first", 4), "my answer", ...numbered("second", 5), ...numbered("third", 1)]);
+  assert.deepEqual(await cards.getByTestId("message-text").allTextContents(), [
+    ...numbered("first", 4),
+    "my answer",
+    ...numbered("second", 5),
+    ...numbered("third", 1),
+  ]);
 }

@@ -20,7 +20,9 @@ export async function openStage(director) {
     "permissions.default.desktop-notification": 1,
   };
   // The flag lets scripts run in Firefox's own windows.
-  return Object.assign(await openFirefox(director, { preferences, args: ["--remote-allow-system-access"] }), { service });
+  return Object.assign(await openFirefox(director, { preferences, args: ["--remote-allow-system-access"] }), {
+    service,
+  });
 }
 
 export async function play(stage) {
@@ -63,7 +65,10 @@ export async function play(stage) {
   await eventually("the message is pushed", () => service.pushes.length > pushCount);
   await eventually("the page has notified", () => page.evaluate(isNotifiedByPage, direct.id));
   const expected = { title: "ben", body: "are you there?" };
-  await eventually("there is one notification", async () => JSON.stringify(await alerts.shown()) === JSON.stringify([expected]));
+  await eventually(
+    "there is one notification",
+    async () => JSON.stringify(await alerts.shown()) === JSON.stringify([expected]),
+  );
   assert.deepEqual(await page.evaluate(notificationTags), ["@ben"]);
   await alerts.useRealFocus();
   await alerts.click(expected);
@@ -110,7 +115,11 @@ class Alerts {
       }));
       JSON.stringify(${code} ?? null);
     }`;
-    const { result } = await this.connection.send("script.evaluate", { expression, target: { context: this.context }, awaitPromise: false });
+    const { result } = await this.connection.send("script.evaluate", {
+      expression,
+      target: { context: this.context },
+      awaitPromise: false,
+    });
     assert.equal(result.type, "success", result.exceptionDetails?.text);
     return JSON.parse(result.result.value);
   }
@@ -127,7 +136,9 @@ class Alerts {
   /** Waits for a notification, and calls `method` of its window. */
   #use({ title, body }, method) {
     const alert = `alerts.find(({ title, body }) => title === ${JSON.stringify(title)} && body === ${JSON.stringify(body)})`;
-    return eventually(`"${title}: ${body}" is shown`, () => this.#evaluate(`[${alert}].some((alert) => alert && (alert.window.${method}, true))`));
+    return eventually(`"${title}: ${body}" is shown`, () =>
+      this.#evaluate(`[${alert}].some((alert) => alert && (alert.window.${method}, true))`),
+    );
   }
 
   click(notification) {

@@ -8,7 +8,8 @@ import { PushService } from "../stage/push_service.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
 
-const IPHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_4 like Mac OS X) AppleWebKit/605.1.15 Version/18.4 Mobile/15E148 Safari/604.1";
+const IPHONE =
+  "Mozilla/5.0 (iPhone; CPU iPhone OS 18_4 like Mac OS X) AppleWebKit/605.1.15 Version/18.4 Mobile/15E148 Safari/604.1";
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 
 export async function play(stage) {
@@ -33,19 +34,33 @@ export async function play(stage) {
 function replacePushApi(serviceUrl) {
   const base64 = (bytes) => new Uint8Array(bytes).toBase64({ alphabet: "base64url", omitPadding: true });
   Object.defineProperty(Notification, "permission", { get: () => localStorage.permission ?? "default" });
-  Notification.requestPermission = async () => (localStorage.permission ??= navigator.userActivation.isActive ? "granted" : "denied");
+  Notification.requestPermission = async () =>
+    (localStorage.permission ??= navigator.userActivation.isActive ? "granted" : "denied");
   PushManager.prototype.getSubscription = async () => {
     if (!localStorage.subscription) return null;
     const { key, ...json } = JSON.parse(localStorage.subscription);
     const options = { applicationServerKey: new Uint8Array(key).buffer };
-    return { endpoint: json.endpoint, options, toJSON: () => json, unsubscribe: async () => delete localStorage.subscription };
+    return {
+      endpoint: json.endpoint,
+      options,
+      toJSON: () => json,
+      unsubscribe: async () => delete localStorage.subscription,
+    };
   };
   PushManager.prototype.subscribe = async function ({ applicationServerKey }) {
     if (localStorage.isUnreachable) throw new DOMException("push service error", "AbortError");
     const { publicKey } = await crypto.subtle.generateKey({ name: "ECDH", namedCurve: "P-256" }, true, ["deriveBits"]);
-    const keys = { p256dh: base64(await crypto.subtle.exportKey("raw", publicKey)), auth: base64(crypto.getRandomValues(new Uint8Array(16))) };
+    const keys = {
+      p256dh: base64(await crypto.subtle.exportKey("raw", publicKey)),
+      auth: base64(crypto.getRandomValues(new Uint8Array(16))),
+    };
     const endpoint = `${serviceUrl}/${crypto.randomUUID()}`;
-    localStorage.subscription = JSON.stringify({ endpoint, expirationTime: null, keys, key: [...applicationServerKey] });
+    localStorage.subscription = JSON.stringify({
+      endpoint,
+      expirationTime: null,
+      keys,
+      key: [...applicationServerKey],
+    });
     return this.getSubscription();
   };
 }
@@ -111,7 +126,9 @@ async function followsBrowser(ann, account) {
   assert.deepEqual(await deviceIds(account), [id]);
 
   const before = await endpoint(ann);
-  await ann.page.evaluate(() => (localStorage.subscription = JSON.stringify({ ...JSON.parse(localStorage.subscription), key: [4] })));
+  await ann.page.evaluate(
+    () => (localStorage.subscription = JSON.stringify({ ...JSON.parse(localStorage.subscription), key: [4] })),
+  );
   assert.notEqual((await posted(ann, () => ann.page.reload())).endpoint, before, "it was bound to another key");
   const ids = await deviceIds(account);
   assert.ok(ids.length === 1 && ids[0] !== id, `the old device is replaced: ${ids}`);
@@ -170,7 +187,9 @@ async function onIphone(stage, service, password) {
   await shows(phone, "off");
   assert.equal(await endpoint(phone), undefined);
 
-  await phone.page.addInitScript(() => (navigator.serviceWorker.register = () => Promise.reject(new DOMException("untrusted", "SecurityError"))));
+  await phone.page.addInitScript(
+    () => (navigator.serviceWorker.register = () => Promise.reject(new DOMException("untrusted", "SecurityError"))),
+  );
   await phone.page.reload();
   await shows(phone, "unsupported");
 }

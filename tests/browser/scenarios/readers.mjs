@@ -8,7 +8,11 @@ import { eventually } from "../stage/wait.mjs";
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
   const ben = await stage.account("ben").register(ownerToken);
-  const [api, cleo, dan] = [await stage.account("ann").register(), await stage.account("cleo").register(), await stage.account("dan").register()];
+  const [api, cleo, dan] = [
+    await stage.account("ann").register(),
+    await stage.account("cleo").register(),
+    await stage.account("dan").register(),
+  ];
   const ann = await stage.person(1);
   await ann.signIn("ann", password);
   await addsToAGroup(ann, api, ben, dan);
@@ -37,7 +41,8 @@ async function addsToAGroup(ann, api, ben, dan) {
   await ann.open(`#${name}`);
   await ben.must("POST", `/v1/channels/${name}/invites`, { user: "dan" });
   await ann.at("notice").getByText("ben added dan.").waitFor();
-  for (const place of [ann.at("conversation-title"), ann.row(`#${name}`)]) await place.getByText("ben, cleo, dan").waitFor();
+  for (const place of [ann.at("conversation-title"), ann.row(`#${name}`)])
+    await place.getByText("ben, cleo, dan").waitFor();
   await ann.page.getByPlaceholder("Message ben, cleo, dan").waitFor();
 }
 
@@ -81,7 +86,8 @@ async function previewsLinks(ann, ben) {
   await ben.must("POST", "/v1/channels", { name: "board", private: true });
   const [secret, direct] = [await ben.send("#board", "the secret"), await ben.send("@ann", "the plan")];
   await ben.send("#research", `${ann.url}/#/m/${secret.id} and ${ann.url}/#/m/${direct.id}`);
-  const previews = (count) => eventually(`${count} previews`, async () => (await ann.at("message-preview").count()) === count);
+  const previews = (count) =>
+    eventually(`${count} previews`, async () => (await ann.at("message-preview").count()) === count);
   await ann.at("message-preview").getByText("the plan").waitFor();
   await previews(1);
   await ann.message("news").hover();

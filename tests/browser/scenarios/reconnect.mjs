@@ -28,7 +28,9 @@ export async function play(stage) {
     const fresh = await stage.tab(ann.page.context(), 1, `#/c/${name}`);
     for (const person of [ann, fresh]) await person.sees("the end");
     const both = () => Promise.all([shown(ann), shown(fresh)]);
-    await eventually("both show the same", async () => isDeepStrictEqual(...(await both())), 5_000).catch(async () => assert.deepEqual(...(await both()), `seed ${seed}`));
+    await eventually("both show the same", async () => isDeepStrictEqual(...(await both())), 5_000).catch(async () =>
+      assert.deepEqual(...(await both()), `seed ${seed}`),
+    );
     await fresh.page.close();
   }
   await scrollDuringUpdate(ann, others[0], `#seed-${first + ROUNDS - 1}`);
@@ -40,7 +42,9 @@ async function scrollDuringUpdate(ann, other, channel) {
   await other.send(channel, "last");
   await ann.sees("last");
   await ann.page.setViewportSize({ width: 1280, height: 400 });
-  await eventually("the end is shown", () => ann.at("messages").evaluate((it) => it.scrollHeight - it.scrollTop - it.clientHeight < 2));
+  await eventually("the end is shown", () =>
+    ann.at("messages").evaluate((it) => it.scrollHeight - it.scrollTop - it.clientHeight < 2),
+  );
   const top = await ann.at("messages").evaluate(async (list) => {
     list.scrollTop = 0;
     dispatchEvent(new Event("offline"));
@@ -52,13 +56,18 @@ async function scrollDuringUpdate(ann, other, channel) {
 
 async function disturb(ann, others, channel, seed) {
   let state = seed;
-  const below = (bound) => Math.floor(((state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0) / 2 ** 32) * bound);
+  const below = (bound) =>
+    Math.floor(((state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0) / 2 ** 32) * bound);
   const messages = [];
   let isOffline = false;
   for (let step = 0; step < STEPS; step += 1) {
     if (below(6) === 0) await setOffline(ann, (isOffline = !isOffline));
     // Recent messages are chosen, so that one changes several times within an outage.
-    const [actor, target, action] = [others[below(2)], messages.at(-1 - below(Math.min(5, messages.length))), below(10)];
+    const [actor, target, action] = [
+      others[below(2)],
+      messages.at(-1 - below(Math.min(5, messages.length))),
+      below(10),
+    ];
     const path = `/v1/messages/${target?.id}`;
     if (!target || action < 6) {
       const reply = target && action >= 2 ? { reply_to: target.id, thread_only: action > 2 } : {};

@@ -12,7 +12,12 @@ const HOUR_MS = 3_600_000;
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
   const owner = await stage.account("owner").register(ownerToken);
-  await eventually("calls are set up", async () => (await owner.call("PATCH", "/v1/admin/settings", { call_url: `${stage.director.url(1)}/call/{room}` })).status < 300);
+  await eventually(
+    "calls are set up",
+    async () =>
+      (await owner.call("PATCH", "/v1/admin/settings", { call_url: `${stage.director.url(1)}/call/{room}` })).status <
+      300,
+  );
   const ann = await stage.account("ann").register();
   const callers = {};
   for (const name of ["ben", "cleo", "dora", "emil", "finn"]) callers[name] = await stage.account(name).register();
@@ -54,10 +59,15 @@ function instrument() {
   }).observe(document, { childList: true, subtree: true });
 }
 
-const ringsFor = (device, url) => device.at("call-accept").and(device.page.locator(`[href="${url}"]`)).waitFor();
+const ringsFor = (device, url) =>
+  device
+    .at("call-accept")
+    .and(device.page.locator(`[href="${url}"]`))
+    .waitFor();
 const isSilent = (device) => device.at("incoming-call").waitFor({ state: "hidden" });
 const takeRung = (device) => device.page.evaluate(() => globalThis.rung.splice(0));
-const unreadIn = async (account, label) => (await account.must("GET", "/v1/conversations")).items.find((it) => it.conversation === label).unread;
+const unreadIn = async (account, label) =>
+  (await account.must("GET", "/v1/conversations")).items.find((it) => it.conversation === label).unread;
 
 /** Clicks a link to a room, and checks that it opens. */
 async function join({ stage }, link, url) {
@@ -79,7 +89,8 @@ async function acceptOnOneDevice(scene, ben) {
   for (const device of [laptop, tab, phone]) await ringsFor(device, url);
   assert.ok(await laptop.at("composer").evaluate((box) => box === document.activeElement), "typing goes on");
   assert.match(await phone.at("incoming-call").innerText(), /Ben Okafor\s+Eingehender Anruf\s+Ablehnen\s+Annehmen/);
-  const playing = async () => (await Promise.all([laptop, tab].map(({ page }) => page.evaluate(() => globalThis.notes)))).filter(Boolean).length;
+  const playing = async () =>
+    (await Promise.all([laptop, tab].map(({ page }) => page.evaluate(() => globalThis.notes)))).filter(Boolean).length;
   await eventually("the ringtone plays", playing);
   await inspect(laptop, "ringing");
   assert.equal(await playing(), 1, "one tab plays it");
@@ -131,7 +142,8 @@ async function retryAndForeignLink({ laptop, phone, link }, dora) {
   await phone.at("call-decline").tap();
   await isSilent(laptop);
   assert.ok((await send()).status < 300);
-  for (const text of [link().replace(laptop.url, "https://meet.invalid"), `${link()}?next=1`, `\`${link()}\``]) await dora.send("@ann", text);
+  for (const text of [link().replace(laptop.url, "https://meet.invalid"), `${link()}?next=1`, `\`${link()}\``])
+    await dora.send("@ann", text);
   await dora.send("@ann", last);
   await ringsFor(phone, last);
   assert.deepEqual(await takeRung(phone), [first, last]);

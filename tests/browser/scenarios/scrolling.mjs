@@ -22,9 +22,14 @@ export async function play(stage) {
   await ben.send("#general", "the end");
   await ann.unread("#general", 2 * HALF + 2);
 
-  await ann.page.route(/\/messages\?/, (route) => pause(DELAY_MS).then(() => route.continue()).catch(() => {}));
+  await ann.page.route(/\/messages\?/, (route) =>
+    pause(DELAY_MS)
+      .then(() => route.continue())
+      .catch(() => {}),
+  );
   const log = ann.at("messages");
-  const counts = async () => (await api.must("GET", "/v1/conversations")).items.find((it) => it.conversation === "#general");
+  const counts = async () =>
+    (await api.must("GET", "/v1/conversations")).items.find((it) => it.conversation === "#general");
   /** Scrolls to the last loaded row, and returns it once the next page is there. It must not have moved. */
   const scrollToLastRow = async () => {
     const seq = await log.evaluate((it) => ((it.scrollTop = it.scrollHeight), it.dataset.last));
@@ -96,7 +101,10 @@ async function deletionWhileAway(ann, api, ben, counts) {
   await ben.must("DELETE", `/v1/messages/${secret.id}`);
   await api.must("POST", "/v1/channels/general/join");
   await ann.open("#general");
-  assert.equal(await ann.page.locator(`[data-testid="message"][data-id="${secret.id}"]`).getAttribute("data-deleted"), "true");
+  assert.equal(
+    await ann.page.locator(`[data-testid="message"][data-id="${secret.id}"]`).getAttribute("data-deleted"),
+    "true",
+  );
 }
 
 async function newDay(ann) {
@@ -105,7 +113,9 @@ async function newDay(ann) {
   const before = await separator.textContent();
   await ann.page.evaluate((ms) => {
     const Real = Date;
-    globalThis.Date = new Proxy(Real, { construct: (_, parts) => new Real(...(parts.length > 0 ? parts : [Real.now() + ms])) });
+    globalThis.Date = new Proxy(Real, {
+      construct: (_, parts) => new Real(...(parts.length > 0 ? parts : [Real.now() + ms])),
+    });
     document.dispatchEvent(new Event("visibilitychange"));
   }, DAY_MS);
   await eventually("the day has another name", async () => (await separator.textContent()) !== before);

@@ -79,7 +79,10 @@ async function switcherFindsPeople(ann) {
   await items.filter({ hasText: "general" }).waitFor();
   assert.doesNotMatch(await ann.at("finder").innerText(), /group-\d/);
   await ann.at("finder-input").fill("иван");
-  await eventually("Olga and her group DM are listed", async () => (await items.count()) === 2 && (await items.filter({ hasText: "@olga" }).count()) === 1);
+  await eventually(
+    "Olga and her group DM are listed",
+    async () => (await items.count()) === 2 && (await items.filter({ hasText: "@olga" }).count()) === 1,
+  );
   const [group, person] = await items.allInnerTexts();
   assert.match(person, /Ольга Иванова\s+@olga\s+suspended/);
   assert.match(group, /^ben, Ольга Иванова\s+3 members$/);
@@ -174,7 +177,10 @@ async function returnsOnAPhone(stage) {
   await showsHits(phone, ["budget final"]);
   assert.equal((await phone.at("search-panel").boundingBox()).width, phone.page.viewportSize().width);
   assert.deepEqual(await violations(phone, "the search panel on a phone"), []);
-  for (const goBack of [() => phone.page.goBack(), () => phone.at("conversation-pane").locator(".back").first().tap()]) {
+  for (const goBack of [
+    () => phone.page.goBack(),
+    () => phone.at("conversation-pane").locator(".back").first().tap(),
+  ]) {
     await phone.at("search-hit").tap();
     await phone.sees("budget final");
     await phone.at("search-panel").waitFor({ state: "hidden" });

@@ -12,7 +12,12 @@ const MARKER_MS = 700;
 
 export async function play(stage) {
   const { ann, api, ben } = await pair(stage);
-  const team = { ann, api, ben, counts: async () => (await api.must("GET", "/v1/conversations")).items.find((it) => it.conversation === "#general") };
+  const team = {
+    ann,
+    api,
+    ben,
+    counts: async () => (await api.must("GET", "/v1/conversations")).items.find((it) => it.conversation === "#general"),
+  };
   await unattended(team);
   await jump(team);
   await thread(team);
@@ -33,7 +38,9 @@ async function unattended({ ann, ben, counts }) {
   for (const leave of [blur, walkAway]) {
     await leave(ann);
     await ben.send("#general", `${leave.name}, @ann`);
-    await eventually("she is notified", () => ann.page.evaluate((start) => globalThis.notified.at(-1)?.startsWith(start), leave.name));
+    await eventually("she is notified", () =>
+      ann.page.evaluate((start) => globalThis.notified.at(-1)?.startsWith(start), leave.name),
+    );
     await ann.unread("#general", 1);
     assert.equal((await counts()).unread, 1);
     await comeBack(ann);
@@ -54,7 +61,8 @@ async function jump({ ann, ben, counts }) {
   await ann.at("jump-unread").waitFor();
   // A look at the messages above the link, and back, is no skip.
   await ann.at("messages").evaluate(async (log) => {
-    for (const by of [-100, 100]) await new Promise((resolve) => (log.addEventListener("scroll", resolve, { once: true }), (log.scrollTop += by)));
+    for (const by of [-100, 100])
+      await new Promise((resolve) => (log.addEventListener("scroll", resolve, { once: true }), (log.scrollTop += by)));
   });
   await pause(MARKER_MS);
   assert.deepEqual([(await counts()).unread, (await counts()).mentions], [75, 2]);
@@ -70,7 +78,8 @@ async function jump({ ann, ben, counts }) {
 async function thread({ ann, api, ben }) {
   const root = await api.send("#general", "a question");
   const reply = (text) => ben.send("#general", text, { reply_to: root.id, thread_only: true });
-  const status = async () => (await api.must("GET", "/v1/threads?messages=false")).items.find(({ id }) => id === root.id);
+  const status = async () =>
+    (await api.must("GET", "/v1/threads?messages=false")).items.find(({ id }) => id === root.id);
   for (let number = 1; number <= 40; number += 1) await reply(number === 30 ? "reply 30, @ann" : `reply ${number}`);
   await ann.message("a question").getByText("40 new").click();
   const pane = ann.at("thread");
@@ -127,7 +136,15 @@ async function covered(stage, { api, ben, counts }) {
   await phone.sees("a root");
   const covers = [
     ["thread", () => navigate(phone, `#/c/general/${root.seq}/thread`), () => phone.at("close-thread").tap()],
-    ["list-panel", () => phone.at("rest").tap().then(() => phone.at("rest-files").tap()), () => phone.at("list-close").tap()],
+    [
+      "list-panel",
+      () =>
+        phone
+          .at("rest")
+          .tap()
+          .then(() => phone.at("rest-files").tap()),
+      () => phone.at("list-close").tap(),
+    ],
     ["members-dialog", () => phone.at("conversation-title").tap(), () => phone.page.keyboard.press("Escape")],
   ];
   for (const [name, open, close] of covers) {
@@ -135,11 +152,15 @@ async function covered(stage, { api, ben, counts }) {
     await phone.at(name).waitFor();
     await ben.send("#general", `under ${name}, @ann`);
     await times(29, (number) => ben.send("#general", `line ${number}\nof ${name}`));
-    await phone.page.locator('[data-testid="conversation"][data-conversation="#general"][data-unread="30"]').waitFor({ state: "attached" });
+    await phone.page
+      .locator('[data-testid="conversation"][data-conversation="#general"][data-unread="30"]')
+      .waitFor({ state: "attached" });
     await pause(MARKER_MS);
     assert.equal((await counts()).unread, 30, name);
     await close();
-    await eventually(`the first new message is shown after ${name}`, () => isOnScreen(phone.message(`under ${name}, @ann`)));
+    await eventually(`the first new message is shown after ${name}`, () =>
+      isOnScreen(phone.message(`under ${name}, @ann`)),
+    );
     await eventually("the mention is read", async () => (await counts()).mentions === 0);
     if (name === "thread") await inspect(phone, "returned");
     await phone.at("jump-newest").tap();

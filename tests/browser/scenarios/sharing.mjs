@@ -9,7 +9,8 @@ import { image } from "../stage/images.mjs";
 import { inspect } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 
-const PAGE = '<title>&lt;b&gt;Launch&lt;/b&gt; @all</title><meta property="og:site_name" content="Wiki"><meta name="description" content="The &rlm;plan for &#x202b;the launch."><meta property="og:image" content="/a.jpg">';
+const PAGE =
+  '<title>&lt;b&gt;Launch&lt;/b&gt; @all</title><meta property="og:site_name" content="Wiki"><meta name="description" content="The &rlm;plan for &#x202b;the launch."><meta property="og:image" content="/a.jpg">';
 
 export async function play(stage) {
   const { ann, api, ben } = await pair(stage);
@@ -43,13 +44,18 @@ async function calls(ann, api) {
   const rooms = (await api.history("#general")).map(({ text }) => /call\/([0-9a-f]{32})$/.exec(text)[1]);
   assert.notEqual(...rooms);
   const link = ann.at("call-link").nth(1);
-  assert.deepEqual([await link.innerText(), await link.getAttribute("href")], ["Join call", `${ann.url}/call/${rooms[1]}`]);
+  assert.deepEqual(
+    [await link.innerText(), await link.getAttribute("href")],
+    ["Join call", `${ann.url}/call/${rooms[1]}`],
+  );
   await inspect(ann, "call-link");
 }
 
 /** The stage fails if the browser itself contacts the site. */
 async function previews(ann) {
-  const site = createServer(({ url }, response) => response.setHeader("content-type", "text/html").end(url === "/a.jpg" ? image("plain.jpg") : PAGE));
+  const site = createServer(({ url }, response) =>
+    response.setHeader("content-type", "text/html").end(url === "/a.jpg" ? image("plain.jpg") : PAGE),
+  );
   await once(site.unref().listen(0, "127.0.0.1"), "listening");
   await ann.say(`http://127.0.0.1:${site.address().port}/launch`);
   const preview = ann.at("link-preview");
@@ -61,7 +67,9 @@ async function previews(ann) {
   await ann.at("remove-previews").click();
   await preview.waitFor({ state: "detached" });
   await ann.say(`http://127.0.0.1:${site.address().port}/a.jpg`);
-  await eventually("a linked image is shown larger", () => preview.locator("img").evaluate((it) => it.naturalWidth > 0 && it.height > 72));
+  await eventually("a linked image is shown larger", () =>
+    preview.locator("img").evaluate((it) => it.naturalWidth > 0 && it.height > 72),
+  );
   site.closeAllConnections();
   await inspect(ann, "linked-image");
 }
@@ -84,7 +92,11 @@ async function jobTitles(ann, ben) {
 
 async function oldThings(ann, ben) {
   const broken = image("plain.jpg").subarray(0, 20);
-  const files = [["IMG_1.HEIC", "image/heic", image("plain.jpg"), "picture"], ["IMG_2.jpg", "image/jpeg", image("gps.heic"), "file"], ["IMG_3.png", "image/png", broken.subarray(4), "file"]];
+  const files = [
+    ["IMG_1.HEIC", "image/heic", image("plain.jpg"), "picture"],
+    ["IMG_2.jpg", "image/jpeg", image("gps.heic"), "file"],
+    ["IMG_3.png", "image/png", broken.subarray(4), "file"],
+  ];
   for (const [name, mimeType, buffer, shownAs] of files) {
     await ann.at("attach-input").setInputFiles({ name, mimeType, buffer });
     await ann.say(`about ${name}`);
@@ -94,7 +106,12 @@ async function oldThings(ann, ben) {
   await ann.at("rest").click();
   await ann.at("rest-files").click();
   await ann.at("files").getByTestId("file").nth(2).waitFor();
-  await eventually("the thumbnail is shown", () => ann.at("thumbnail").last().evaluate((it) => it.naturalWidth > 0));
+  await eventually("the thumbnail is shown", () =>
+    ann
+      .at("thumbnail")
+      .last()
+      .evaluate((it) => it.naturalWidth > 0),
+  );
   await inspect(ann, "file-list");
   await ann.at("list-filter").fill("HEIC");
   await eventually("one file matches", async () => (await ann.at("files").getByTestId("file").count()) === 1);
@@ -127,7 +144,10 @@ async function profiles(ann) {
 
   await eventually("the form has the profile", async () => (await ann.at("job-title").inputValue()) === "Head of tea");
   await ann.at("open-directory").click();
-  await ann.at("directory-person").getByText(/Head of tea · \d+:\d\d local time/).waitFor();
+  await ann
+    .at("directory-person")
+    .getByText(/Head of tea · \d+:\d\d local time/)
+    .waitFor();
   await inspect(ann, "directory");
   await ann.at("directory-person").first().getByRole("button").click();
   await ann.at("profile-card").getByText("Head of tea").waitFor();

@@ -28,7 +28,10 @@ export async function play(stage) {
     await survivesBadNetwork(stage, ben, owner);
     await refusesOutsiders(stage, ann, owner);
     const clicks = bot.clicks.map(({ user, action, value }) => `${user} ${action} ${value}`);
-    assert.deepEqual(clicks, ["details", "details", "approve", "details", "reject"].map((action) => `ben ${action} v42`));
+    assert.deepEqual(
+      clicks,
+      ["details", "details", "approve", "details", "reject"].map((action) => `ben ${action} v42`),
+    );
   } finally {
     await bot.stop();
   }
@@ -63,7 +66,10 @@ function watchSockets({ page }) {
 
 async function startBot(settings) {
   // The scenario's own stdout belongs to the test.
-  const child = fork(BOT, { env: { ...settings, NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS }, stdio: ["ignore", 2, 2, "ipc"] });
+  const child = fork(BOT, {
+    env: { ...settings, NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS },
+    stdio: ["ignore", 2, 2, "ipc"],
+  });
   const exit = once(child, "exit");
   assert.deepEqual((await Promise.race([once(child, "message"), exit]))[0], "ready");
   const clicks = [];
@@ -76,7 +82,9 @@ function button(scope, name) {
 }
 
 function hasFocus(locator) {
-  return eventually(`${locator} has the focus`, () => locator.evaluate((element) => element === document.activeElement));
+  return eventually(`${locator} has the focus`, () =>
+    locator.evaluate((element) => element === document.activeElement),
+  );
 }
 
 function toast(person, code) {
@@ -98,7 +106,10 @@ async function connect(ann) {
   assert.equal(settings.SLACK_API_URL, `${ann.url}/slack/api/`);
   await inspect(ann, "slack-connect");
   await ann.at("secret-done").click();
-  await ann.at("token").filter({ hasText: /Slack bot.*Read and write/ }).waitFor();
+  await ann
+    .at("token")
+    .filter({ hasText: /Slack bot.*Read and write/ })
+    .waitFor();
 
   await ann.at("command-add").click();
   await ann.at("form-dialog").locator('[name="name"]').fill("/deploy");
@@ -118,7 +129,11 @@ async function repliesPrivately(ann, ben, owner, sockets) {
   const details = button(ben.sent("Deploy v1?"), "<i>Details</i>");
   await details.dblclick();
   const reply = ben.at("ephemeral").getByTestId("command-reply");
-  await reply.filter({ hasText: /deployer.*Only visible to you.*for ben/ }).locator("strong").getByText("plan").waitFor();
+  await reply
+    .filter({ hasText: /deployer.*Only visible to you.*for ben/ })
+    .locator("strong")
+    .getByText("plan")
+    .waitFor();
   await ben.open("#random");
   assert.equal(await reply.count(), 0);
   await ben.open("#ops");
@@ -159,7 +174,10 @@ async function approvesByKeyboard(ann, ben, owner) {
   await keyboard.press("Enter");
   await approve.and(ben.page.locator('[aria-busy="true"][aria-disabled="true"]')).waitFor();
   await keyboard.press("Space");
-  await owner.must("PUT", `/v1/messages/${await ben.sent("Deploy v1?").getAttribute("data-id")}/reactions/${encodeURIComponent("👀")}`);
+  await owner.must(
+    "PUT",
+    `/v1/messages/${await ben.sent("Deploy v1?").getAttribute("data-id")}/reactions/${encodeURIComponent("👀")}`,
+  );
   await ben.at("reaction").waitFor();
   await hasFocus(approve);
   held.resolve();
@@ -219,12 +237,26 @@ async function survivesBadNetwork(stage, ben, owner) {
   await owner.send("#ops", "@deployer v3");
   const approve = button(ben.sent("Deploy v3?"), "Approve");
   stage.mayBeRefused(404, 503);
-  await ben.page.route("**/buttons/*", (route) => route.fulfill({ status: 503, json: { error: { code: "no_leader", message: "there is no leader" } } }), { times: 1 });
+  await ben.page.route(
+    "**/buttons/*",
+    (route) => route.fulfill({ status: 503, json: { error: { code: "no_leader", message: "there is no leader" } } }),
+    { times: 1 },
+  );
   await approve.click();
   await ben.at("toast").getByText("may or may not have reached the bot").waitFor();
 
   const [{ id: outdated }] = (await owner.history("#ops")).find(({ text }) => text.includes("Approved")).buttons;
-  await ben.page.route("**/buttons/*", (route) => route.continue({ url: route.request().url().replace(/[^/]+$/, outdated) }), { times: 1 });
+  await ben.page.route(
+    "**/buttons/*",
+    (route) =>
+      route.continue({
+        url: route
+          .request()
+          .url()
+          .replace(/[^/]+$/, outdated),
+      }),
+    { times: 1 },
+  );
   await approve.click();
   await toast(ben, "no_such_button").getByText("This button no longer exists").waitFor();
 }
@@ -244,7 +276,10 @@ async function refusesOutsiders(stage, ann, owner) {
   await inspect(gina, "slack-guest");
   const { id, buttons } = (await owner.history("#ops")).at(-1);
   const guest = await stage.account("gina").login();
-  assert.equal((await guest.call("POST", `/v1/messages/${id}/buttons/${buttons[0].id}`)).json.error.code, "not_for_guests");
+  assert.equal(
+    (await guest.call("POST", `/v1/messages/${id}/buttons/${buttons[0].id}`)).json.error.code,
+    "not_for_guests",
+  );
 
   await owner.must("POST", "/v1/channels/ops/leave");
   await ann.at("join").waitFor();
@@ -271,7 +306,11 @@ function deferred() {
 async function keepsButtonsWithTheirText(ben) {
   await ben.say("/deploy list");
   const list = ben.sent("Request for");
-  const shows = (text) => eventually(text, async () => (await list.getByTestId("message-text").textContent()).replace(/Request for|[\s*]/g, "") === text);
+  const shows = (text) =>
+    eventually(
+      text,
+      async () => (await list.getByTestId("message-text").textContent()).replace(/Request for|[\s*]/g, "") === text,
+    );
   await shows("webTakeapiTakedbTake");
   await ben.page.getByText("ran without a reply").waitFor({ state: "detached" });
   await ben.say("/deploy stop");

@@ -24,7 +24,13 @@ export async function play(stage) {
   await media(ann);
   await keyboard(ann);
   await navigate(ann, "#/team");
-  assert.equal(await ann.page.locator(".person select").first().evaluate((select) => getComputedStyle(select).fontSize), "16px");
+  assert.equal(
+    await ann.page
+      .locator(".person select")
+      .first()
+      .evaluate((select) => getComputedStyle(select).fontSize),
+    "16px",
+  );
 }
 
 async function news(ann, ben) {
@@ -62,13 +68,25 @@ async function sheets(ann, ben) {
   const { id } = (await ben.history("#talk")).at(-1);
   await ben.must("PUT", `/v1/messages/${id}/reactions/${encodeURIComponent("🎉")}`);
   const [text, reaction] = ["message-text", "reaction"].map((name) => ann.sent("Thanks").getByTestId(name));
-  assert.ok((await reaction.boundingBox()).x <= (await text.boundingBox()).x + 1, "reactions start a line of their own");
-  for (const [message, excerpt] of [["one more thing", "@ann, one more thing"], ["Thanks", "Thanks @Ben Okafor!"]]) {
+  assert.ok(
+    (await reaction.boundingBox()).x <= (await text.boundingBox()).x + 1,
+    "reactions start a line of their own",
+  );
+  for (const [message, excerpt] of [
+    ["one more thing", "@ann, one more thing"],
+    ["Thanks", "Thanks @Ben Okafor!"],
+  ]) {
     await ann.longPress(ann.sent(message).locator(".gutter"));
     const sheet = ann.at("action-sheet");
     await sheet.getByText(excerpt).waitFor();
     assert.ok(await sheet.evaluate((it) => it.scrollHeight <= it.clientHeight), "the sheet fits the screen");
-    assert.deepEqual(await sheet.getByText(/thread$/).allTextContents().then((all) => all.filter((it) => !/follow/i.test(it))), ["Reply in thread"]);
+    assert.deepEqual(
+      await sheet
+        .getByText(/thread$/)
+        .allTextContents()
+        .then((all) => all.filter((it) => !/follow/i.test(it))),
+      ["Reply in thread"],
+    );
     await inspect(ann, `sheet-${message.length}`);
     await sheet.getByLabel("Close").tap();
   }
@@ -86,18 +104,34 @@ async function media(ann) {
     return ann.sent(text);
   };
   // Chromium decodes the third by its content, as Safari decodes a real HEIC file.
-  const photos = await send([["a.jpg", "image/jpeg", sample("plain.jpg")], ["b.jpg", "image/jpeg", sample("square.jpg")], ["c.heic", "image/heic", sample("plain.jpg")]], "Three photos");
+  const photos = await send(
+    [
+      ["a.jpg", "image/jpeg", sample("plain.jpg")],
+      ["b.jpg", "image/jpeg", sample("square.jpg")],
+      ["c.heic", "image/heic", sample("plain.jpg")],
+    ],
+    "Three photos",
+  );
   await photos.getByTestId("picture").nth(2).waitFor();
-  const tops = await photos.getByTestId("picture").evaluateAll((all) => all.map((it) => it.getBoundingClientRect().top));
+  const tops = await photos
+    .getByTestId("picture")
+    .evaluateAll((all) => all.map((it) => it.getBoundingClientRect().top));
   assert.equal(new Set(tops).size, 1, "they share a row");
   const clip = await send([["clip.webm", "video/webm", sample("clip.webm")]], "A clip");
   await clip.getByTestId("duration").getByText("1:00").waitFor();
-  assert.ok(await clip.getByTestId("poster").evaluate((it) => it.getContext("2d").getImageData(1, 1, 1, 1).data[3] > 0), "the poster has a frame");
+  assert.ok(
+    await clip.getByTestId("poster").evaluate((it) => it.getContext("2d").getImageData(1, 1, 1, 1).data[3] > 0),
+    "the poster has a frame",
+  );
   await inspect(ann, "media");
   await clip.getByTestId("play").tap();
   const video = clip.locator("video");
   await eventually("it plays", () => video.evaluate((it) => it.currentTime > 0));
-  assert.deepEqual(await video.evaluate((it) => [it.src.includes("ticket="), it.seekable.end(0) === it.duration]), [true, true], "it is streamed, and can seek");
+  assert.deepEqual(
+    await video.evaluate((it) => [it.src.includes("ticket="), it.seekable.end(0) === it.duration]),
+    [true, true],
+    "it is streamed, and can seek",
+  );
   const table = await send([["sizes.csv", "text/csv", Buffer.from("\ufeffGr\xf6\xdfe;1", "utf16le")]], "A table");
   await table.getByTestId("file-excerpt").getByText("Größe").waitFor();
 }
@@ -106,17 +140,27 @@ async function media(ann) {
 async function keyboard(ann) {
   for (const offsetTop of [KEYBOARD_PX, 0]) {
     const height = SCREEN.height - KEYBOARD_PX;
-    await ann.page.evaluate((values) => {
-      for (const [name, value] of Object.entries(values)) Object.defineProperty(visualViewport, name, { value, configurable: true });
-      visualViewport.dispatchEvent(new Event("resize"));
-    }, { offsetTop, height });
-    const isVisible = (locator) => eventually(`${locator} is above the keyboard`, async () => {
-      const box = await locator.boundingBox();
-      return box.y >= offsetTop && box.y + box.height <= offsetTop + height + 1;
-    });
+    await ann.page.evaluate(
+      (values) => {
+        for (const [name, value] of Object.entries(values))
+          Object.defineProperty(visualViewport, name, { value, configurable: true });
+        visualViewport.dispatchEvent(new Event("resize"));
+      },
+      { offsetTop, height },
+    );
+    const isVisible = (locator) =>
+      eventually(`${locator} is above the keyboard`, async () => {
+        const box = await locator.boundingBox();
+        return box.y >= offsetTop && box.y + box.height <= offsetTop + height + 1;
+      });
     for (const part of [ann.at("conversation-title"), ann.at("message").last(), ann.at("send")]) await isVisible(part);
     // A tap right after the menu has closed counts as the tap that closed it.
-    await eventually("the menu opens", () => ann.at("rest").tap().then(() => ann.page.locator(".popover").isVisible()));
+    await eventually("the menu opens", () =>
+      ann
+        .at("rest")
+        .tap()
+        .then(() => ann.page.locator(".popover").isVisible()),
+    );
     await isVisible(ann.page.locator(".popover"));
     await ann.at("move-to-section").tap();
     await isVisible(ann.at("form-dialog"));

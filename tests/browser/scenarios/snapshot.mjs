@@ -60,12 +60,19 @@ async function tunnel({ stage, ann, api, ben, has }) {
   await startOffline(ann, "#/");
   await ann.unread("@ben", 1);
   await ann.row("@ben").getByText("Ben Baker").waitFor();
-  await ann.at("banner").getByText(/Last updated \d+ seconds? ago/).waitFor();
+  await ann
+    .at("banner")
+    .getByText(/Last updated \d+ seconds? ago/)
+    .waitFor();
   await inspect(ann, "snapshot-home");
   await ann.open("#plans");
   await ann.sees("kept in plans");
   await ann.at("composer").fill("a draft");
-  for (const [hash, view] of [["#/c/unknown", "conversation-pane"], ["#/activity", "activity-view"], ["#/unreads", "unreads-view"]]) {
+  for (const [hash, view] of [
+    ["#/c/unknown", "conversation-pane"],
+    ["#/activity", "activity-view"],
+    ["#/unreads", "unreads-view"],
+  ]) {
     await navigate(ann, hash);
     await ann.at(view).getByText("This needs a connection.").first().waitFor();
     assert.ok(await ann.at("composer").isHidden());
@@ -89,7 +96,15 @@ async function tunnel({ stage, ann, api, ben, has }) {
   // It equals a page that has never had a snapshot, and has marked nothing as read from its rows.
   const fresh = await stage.person(1, { phone: true, hash: "#/c/general" });
   await fresh.signIn("ann", stage.director.password);
-  const state = async (person) => JSON.stringify([(await person.shown()).slice(-30), await person.at("conversation").evaluateAll((rows) => rows.map(({ dataset, textContent }) => [dataset.conversation, dataset.unread, textContent]))]);
+  const state = async (person) =>
+    JSON.stringify([
+      (await person.shown()).slice(-30),
+      await person
+        .at("conversation")
+        .evaluateAll((rows) =>
+          rows.map(({ dataset, textContent }) => [dataset.conversation, dataset.unread, textContent]),
+        ),
+    ]);
   await eventually("both show the same", async () => (await state(ann)) === (await state(fresh)));
   await fresh.page.context().close();
   stage.people.pop();
@@ -97,7 +112,10 @@ async function tunnel({ stage, ann, api, ben, has }) {
   await navigate(ann, "#/c/goals");
   await boxHolds(ann, "a draft");
   await ann.at("composer").fill("");
-  await eventually("what was removed meanwhile is gone", async () => (await has("corrected")) && !(await has("kept in doomed")) && !(await has(`"${deleted.text}"`)));
+  await eventually(
+    "what was removed meanwhile is gone",
+    async () => (await has("corrected")) && !(await has("kept in doomed")) && !(await has(`"${deleted.text}"`)),
+  );
 }
 
 /** Each is gone at once, and not only with the next refresh. */
@@ -108,7 +126,9 @@ async function removals({ ann, api, ben, has }) {
     ["kept in plans", () => api.must("POST", "/v1/channels/goals/leave")],
   ];
   await navigate(ann, "#/");
-  await eventually("the read marker has arrived", async () => (await api.must("GET", "/v1/conversations")).items.some((it) => it.conversation === "#goals" && it.unread === 0));
+  await eventually("the read marker has arrived", async () =>
+    (await api.must("GET", "/v1/conversations")).items.some((it) => it.conversation === "#goals" && it.unread === 0),
+  );
   for (const [text, change] of changes) {
     assert.ok(await has(text), text);
     await change();
@@ -120,12 +140,17 @@ async function removals({ ann, api, ben, has }) {
 async function unusable({ ann, has }) {
   for (const change of [{ expiresMs: 1 }, { contactMs: Date.now() + 3_600_000 }, { build: "another" }]) {
     await ann.page.goto(`${ann.url}/help`);
-    await ann.page.evaluate((change) => new Promise((resolve) => {
-      indexedDB.open("holdfast-snapshot").onsuccess = ({ target: { result } }) => {
-        const store = result.transaction("snapshot", "readwrite").objectStore("snapshot");
-        store.get("snapshot").onsuccess = ({ target }) => (store.put({ ...target.result, ...change }, "snapshot").onsuccess = () => resolve(result.close()));
-      };
-    }), change);
+    await ann.page.evaluate(
+      (change) =>
+        new Promise((resolve) => {
+          indexedDB.open("holdfast-snapshot").onsuccess = ({ target: { result } }) => {
+            const store = result.transaction("snapshot", "readwrite").objectStore("snapshot");
+            store.get("snapshot").onsuccess = ({ target }) =>
+              (store.put({ ...target.result, ...change }, "snapshot").onsuccess = () => resolve(result.close()));
+          };
+        }),
+      change,
+    );
     await startOffline(ann, "#/c/general");
     await ann.page.getByText("Cannot reach the server").waitFor();
     assert.ok(!(await has("corrected")), JSON.stringify(change));
@@ -184,7 +209,9 @@ async function forbidden({ stage, ann, ben, has }) {
   const owner = await stage.person(1, { hash: "#/team" });
   await owner.page.evaluate(() => (navigator.standalone = true));
   await owner.signIn("ben", stage.director.password);
-  await eventually("an installed app keeps one by default", async () => (await owner.page.evaluate(storedText)).includes("corrected"));
+  await eventually("an installed app keeps one by default", async () =>
+    (await owner.page.evaluate(storedText)).includes("corrected"),
+  );
   await owner.at("team-rules").click();
   await owner.at("policy-device_snapshots").uncheck();
   await eventually("it is forbidden", async () => !(await ben.must("GET", "/v1/me/snapshot-policy")).allowed);

@@ -7,7 +7,17 @@ import { once } from "node:events";
 
 import { Authenticator } from "../stage/authenticator.mjs";
 import { Provider, signInAtProvider } from "../stage/provider.mjs";
-import { changesSettings, checkScreen, enterCode, enterPassword, goTo, hasFocus, openTeamSettings, seesError, signOut } from "../stage/sign_in.mjs";
+import {
+  changesSettings,
+  checkScreen,
+  enterCode,
+  enterPassword,
+  goTo,
+  hasFocus,
+  openTeamSettings,
+  seesError,
+  signOut,
+} from "../stage/sign_in.mjs";
 import { eventually } from "../stage/wait.mjs";
 
 const PEOPLE = {
@@ -93,7 +103,11 @@ async function signUp(ben) {
 /** The claim link decides the account, whatever name and groups the provider reports. */
 async function claimImportedAccount(stage, owner) {
   const { id } = await owner.must("POST", "/v1/import", { digest: "ab".repeat(32) });
-  await owner.must("POST", "/v1/import/steps", { import: id, first: 0, steps: [{ type: "account", name: "cleo" }, { type: "finish" }] });
+  await owner.must("POST", "/v1/import/steps", {
+    import: id,
+    first: 0,
+    steps: [{ type: "account", name: "cleo" }, { type: "finish" }],
+  });
   const [{ url }] = (await owner.must("POST", "/v1/admin/claim-links", {})).items;
   const cleo = await stage.person(1, { hash: new URL(url).hash });
   await cleo.at("sign-notice").getByText("Sign in with Acme ID to claim your account.").waitFor();
@@ -106,7 +120,10 @@ async function claimImportedAccount(stage, owner) {
 /** Runs `chatctl login --sso` and enters its check code. `approve` completes the form. */
 async function approveChatctl(director, ben, approve) {
   const { chatctl, home, ca } = director.settings;
-  const login = spawn(chatctl, ["login", "--sso", "--endpoint", director.url(1), "--ca", ca], { env: { HOME: home }, stdio: ["ignore", "pipe", "pipe"] });
+  const login = spawn(chatctl, ["login", "--sso", "--endpoint", director.url(1), "--ca", ca], {
+    env: { HOME: home },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   let output = "";
   for (const stream of [login.stdout, login.stderr]) stream.on("data", (chunk) => (output += chunk));
   const closed = once(login, "close");
@@ -137,7 +154,10 @@ async function confirmApproval(ben) {
 
 /** Submits the approval, and returns the body of its request. */
 async function submitApproval(ben) {
-  const [request] = await Promise.all([ben.page.waitForRequest("**/v1/me/approvals"), ben.at("approve-submit").click()]);
+  const [request] = await Promise.all([
+    ben.page.waitForRequest("**/v1/me/approvals"),
+    ben.at("approve-submit").click(),
+  ]);
   return request.postDataJSON();
 }
 

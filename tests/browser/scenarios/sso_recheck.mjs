@@ -61,9 +61,14 @@ async function rotates(provider, owner) {
 
 /** Neither an outage nor a wrong client secret signs anybody out. */
 async function outage(provider, owner, ben) {
-  for (const [fault, error] of [["outage", "503"], ["secret", "invalid_client"]]) {
+  for (const [fault, error] of [
+    ["outage", "503"],
+    ["secret", "invalid_client"],
+  ]) {
     provider.fault = fault;
-    await eventually(`${error} is reported`, async () => (await owner.must("GET", "/v1/admin/sso")).error?.includes(error));
+    await eventually(`${error} is reported`, async () =>
+      (await owner.must("GET", "/v1/admin/sso")).error?.includes(error),
+    );
   }
   provider.fault = null;
   await rotates(provider, owner);

@@ -27,7 +27,10 @@ export async function play(stage) {
   await isCached(ann);
 
   await director.kill(1);
-  await ann.at("failure-notice").getByText(/1.* failed, and chat stayed up. Node [23] took over as leader in [\d.]+\ss/).waitFor();
+  await ann
+    .at("failure-notice")
+    .getByText(/1.* failed, and chat stayed up. Node [23] took over as leader in [\d.]+\ss/)
+    .waitFor();
   assert.equal(await ben.at("failure-notice").count(), 0, "members are not disturbed");
   await ben.page.context().close();
   await inspect(ann, "failure-notice");
@@ -74,7 +77,10 @@ export async function hasItsWork(ann, api) {
   await ann.seesSent("unsent");
   await boxHolds(ann, "half a thought");
   assert.equal(ann.page.url(), `${ann.url}/#/c/general`);
-  assert.deepEqual((await api.history("#general")).map(({ text, files }) => [text, files.length]), [["unsent", 1]]);
+  assert.deepEqual(
+    (await api.history("#general")).map(({ text, files }) => [text, files.length]),
+    [["unsent", 1]],
+  );
   const readable = await ann.page.evaluate(() => JSON.stringify([document.cookie, localStorage, sessionStorage]));
   for (const { value } of await ann.page.context().cookies()) assert.ok(!readable.includes(value));
 }

@@ -43,7 +43,11 @@ export async function play(stage) {
 }
 
 const texts = (pane) => pane.getByTestId("message-text").allInnerTexts();
-const shows = (what, read, expected) => eventually(`${what} is ${JSON.stringify(expected)}`, async () => JSON.stringify(await read()) === JSON.stringify(expected));
+const shows = (what, read, expected) =>
+  eventually(
+    `${what} is ${JSON.stringify(expected)}`,
+    async () => JSON.stringify(await read()) === JSON.stringify(expected),
+  );
 const hasTitle = (person, title) => shows(`${person.name}'s title`, () => person.page.title(), title);
 const isAccessible = async (person, view) => assert.deepEqual(await violations(person, view), []);
 const summary = (person) => person.at("messages").getByTestId("replies");
@@ -78,7 +82,8 @@ async function setsUpTheTeam(stage) {
 async function seeEachOther(ann, ben, cleo) {
   for (const person of [ann, ben, cleo]) await person.open("#general");
   await ann.at("conversation-title").click();
-  for (const name of ["ben", "cleo"]) await ann.page.locator(`[data-testid="member"][data-user="${name}"] [data-presence="online"]`).waitFor();
+  for (const name of ["ben", "cleo"])
+    await ann.page.locator(`[data-testid="member"][data-user="${name}"] [data-presence="online"]`).waitFor();
   await ann.page.locator('[data-testid="member"] [data-profile="ben"]').click();
   await ann.at("profile-card").getByText("Борис Петров").waitFor();
   await ann.at("profile-presence").getByText("Online").waitFor();
@@ -120,7 +125,12 @@ async function followTheThread(ann, ben, cleo) {
   await ann.open("#general");
   await summary(ann).getByText("2 new").waitFor();
   await summary(ann).getByText("Last reply").waitFor();
-  assert.deepEqual(await summary(ann).locator(".avatar").evaluateAll((all) => all.map(({ dataset }) => dataset.person)), ["ben"]);
+  assert.deepEqual(
+    await summary(ann)
+      .locator(".avatar")
+      .evaluateAll((all) => all.map(({ dataset }) => dataset.person)),
+    ["ben"],
+  );
   assert.deepEqual(await texts(ann.at("messages")), [ROOT]);
   await cleo.unread("#general", 0);
   assert.ok(await cleo.at("threads-badge").isHidden());
@@ -186,7 +196,9 @@ async function addsAMentionedPerson(ann, ben, cleo) {
 }
 
 async function sharesAndFindsAFile(ann, cleo) {
-  await ann.at("attach-input").setInputFiles({ name: "forecast.txt", mimeType: "text/plain", buffer: Buffer.from("42") });
+  await ann
+    .at("attach-input")
+    .setInputFiles({ name: "forecast.txt", mimeType: "text/plain", buffer: Buffer.from("42") });
   await ann.say("a caption");
   await ann.seesSent("a caption");
   await ann.act("a caption", "edit");
@@ -255,8 +267,13 @@ async function toolbarCoversNoText(person) {
   for (const text of ["one", "two", await person.sent("three").getByTestId("message-text").textContent()]) {
     await person.message(text).hover();
     const bar = await person.page.getByRole("toolbar", { name: "Message actions" }).boundingBox();
-    const boxes = await person.at("messages").getByTestId("message-text").evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()));
-    const covered = boxes.filter((box) => box.left < bar.x + bar.width && bar.x < box.right && box.top < bar.y + bar.height && bar.y < box.bottom);
+    const boxes = await person
+      .at("messages")
+      .getByTestId("message-text")
+      .evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()));
+    const covered = boxes.filter(
+      (box) => box.left < bar.x + bar.width && bar.x < box.right && box.top < bar.y + bar.height && bar.y < box.bottom,
+    );
     assert.deepEqual(covered, []);
   }
 }
@@ -264,7 +281,10 @@ async function toolbarCoversNoText(person) {
 async function hidesAndIsSuspended(stage, ann, ben, cleo, api) {
   await ann.row("@ben").locator('[data-presence="online"]').waitFor();
   await ben.openSettings("security");
-  await ben.at("session-row").getByText(/Chrome on Linux/).waitFor();
+  await ben
+    .at("session-row")
+    .getByText(/Chrome on Linux/)
+    .waitFor();
   await ben.at("tab-profile").click();
   await ben.at("appear-offline").check();
   await ann.row("@ben").locator('[data-presence="offline"]').waitFor();

@@ -6,7 +6,11 @@ import { attach, boxHolds, inspect, navigate } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { fits } from "./phone.mjs";
 
-const SCREENS = [{ width: 320, height: 300 }, { width: 390, height: 480 }, { width: 768, height: 620 }];
+const SCREENS = [
+  { width: 320, height: 300 },
+  { width: 390, height: 480 },
+  { width: 768, height: 620 },
+];
 
 export async function play(stage) {
   const ben = await stage.account("ben").register(stage.director.ownerToken);
@@ -17,7 +21,10 @@ export async function play(stage) {
   const { id } = await api.send("#launch", "a question");
   await ben.send("#launch", "an answer", { reply_to: id, thread_only: true });
   stage.mayBeRefused(400, 413, 422);
-  for (const [locale, tooLarge, badDate] of [["en-GB", "larger than the limit of 1 MB", "is not a valid date"], ["de-DE", "größer als das Limit von 1 MB", "„on:gestern“ ist in einer Suche nicht gültig. Die Filter"]]) {
+  for (const [locale, tooLarge, badDate] of [
+    ["en-GB", "larger than the limit of 1 MB", "is not a valid date"],
+    ["de-DE", "größer als das Limit von 1 MB", "„on:gestern“ ist in einer Suche nicht gültig. Die Filter"],
+  ]) {
     const ann = await stage.person(1, { phone: true, locale, hash: "#/c/launch" });
     await ann.signIn("ann", stage.director.password);
     await ann.at("attach").waitFor();
@@ -52,7 +59,10 @@ async function usesTheSheet(ann, locale) {
   await ann.longPress(message);
   await inspect(ann, `sheet-${locale}`);
   await ann.at("action-sheet").getByTestId("quick-reaction").nth(count).tap();
-  await ann.at("reaction").nth(count - 1).waitFor();
+  await ann
+    .at("reaction")
+    .nth(count - 1)
+    .waitFor();
   await ann.longPress(message);
   await goesBack(ann, "action-sheet");
   await ann.at("members").tap();
@@ -63,7 +73,11 @@ async function usesTheSheet(ann, locale) {
 }
 
 async function writes(ann, locale, tooLarge) {
-  const layout = async () => [await ann.at("attach").boundingBox(), await ann.at("send").boundingBox(), (await ann.at("composer").boundingBox()).width];
+  const layout = async () => [
+    await ann.at("attach").boundingBox(),
+    await ann.at("send").boundingBox(),
+    (await ann.at("composer").boundingBox()).width,
+  ];
   await ann.at("replies").locator(".unread").waitFor();
   assert.ok(await ann.at("replies").evaluate((it) => it.scrollWidth <= it.clientWidth), "the thread's badge is whole");
   const before = await layout();
@@ -84,13 +98,27 @@ async function writes(ann, locale, tooLarge) {
 }
 
 async function visitsViews(ann, locale) {
-  for (const [view, testid] of [["threads", "feed-reply"], ["account/profile", "language"], ["account/notifications", "quiet-from"], ["account/security", "password-new"], ["account/advanced", "account-delete"]]) {
+  for (const [view, testid] of [
+    ["threads", "feed-reply"],
+    ["account/profile", "language"],
+    ["account/notifications", "quiet-from"],
+    ["account/security", "password-new"],
+    ["account/advanced", "account-delete"],
+  ]) {
     await navigate(ann, `#/${view}`);
     await ann.at(testid).waitFor();
     await fits(ann, view);
-    assert.ok(await ann.page.locator(".scroll:visible").evaluate((it) => it.scrollWidth <= it.clientWidth), `${view} fits in ${locale}`);
-    const tooWide = (inputs) => inputs.filter((it) => it.offsetWidth > it.parentElement.offsetWidth).map((it) => it.dataset.testid);
-    assert.deepEqual(await ann.page.locator(".field > input:visible").evaluateAll(tooWide), [], `${view}: inputs fit their fields`);
+    assert.ok(
+      await ann.page.locator(".scroll:visible").evaluate((it) => it.scrollWidth <= it.clientWidth),
+      `${view} fits in ${locale}`,
+    );
+    const tooWide = (inputs) =>
+      inputs.filter((it) => it.offsetWidth > it.parentElement.offsetWidth).map((it) => it.dataset.testid);
+    assert.deepEqual(
+      await ann.page.locator(".field > input:visible").evaluateAll(tooWide),
+      [],
+      `${view}: inputs fit their fields`,
+    );
   }
   await navigate(ann, "#/c/launch");
 }

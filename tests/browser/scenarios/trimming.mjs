@@ -20,7 +20,10 @@ export async function play(stage) {
   const isBounded = async () => {
     const seqs = (await ann.shown()).map(({ seq }) => seq);
     assert.ok(seqs.length <= ROWS_MAX, `${seqs.length} rows`);
-    assert.deepEqual(seqs, seqs.map((_, index) => seqs[0] + index));
+    assert.deepEqual(
+      seqs,
+      seqs.map((_, index) => seqs[0] + index),
+    );
   };
 
   const file = await upload(ben, image("tone.ogg"), { filename: "tone.ogg" });
@@ -37,7 +40,9 @@ export async function play(stage) {
   await row((last = await burst())).waitFor();
   assert.equal(await ann.page.evaluate(() => document.activeElement.dataset.seq), String(focused));
 
-  await row(last).getByTestId("message-text").evaluate((it) => (document.activeElement.blur(), getSelection().selectAllChildren(it)));
+  await row(last)
+    .getByTestId("message-text")
+    .evaluate((it) => (document.activeElement.blur(), getSelection().selectAllChildren(it)));
   await row(await burst()).waitFor();
   assert.equal((await ann.page.evaluate(() => String(getSelection()))).trim(), "last");
   await ann.say("mine");

@@ -5,7 +5,17 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
 import { Authenticator, recoveryCodes } from "../stage/authenticator.mjs";
-import { changesSettings, checkScreen, enterCode, enterPassword, goTo, hasFocus, openTeamSettings, seesError, signOut } from "../stage/sign_in.mjs";
+import {
+  changesSettings,
+  checkScreen,
+  enterCode,
+  enterPassword,
+  goTo,
+  hasFocus,
+  openTeamSettings,
+  seesError,
+  signOut,
+} from "../stage/sign_in.mjs";
 
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
@@ -53,7 +63,10 @@ async function setUp(ann, password) {
 
   // This 401 refuses the code, and must not be taken for the end of the session.
   const requests = [];
-  ann.page.on("request", (request) => request.method() === "PUT" && request.url().endsWith("/totp") && requests.push(request));
+  ann.page.on(
+    "request",
+    (request) => request.method() === "PUT" && request.url().endsWith("/totp") && requests.push(request),
+  );
   await input.fill("12345");
   await input.press("Enter");
   await seesError(ann, "totp-scan-error", "second_factor_invalid");
@@ -162,7 +175,11 @@ async function removeAsAdmin(ann, ben) {
   await ben.at("sign-form").waitFor();
   await member(ann, "ben").getByTestId("remove-totp").waitFor({ state: "hidden" });
   await ann.at("team-audit").click();
-  const entries = ["removed two-factor authentication for ben", "made two-factor authentication required", "turned on push notifications"];
+  const entries = [
+    "removed two-factor authentication for ben",
+    "made two-factor authentication required",
+    "turned on push notifications",
+  ];
   for (const entry of entries) await ann.at("audit").getByText(`ann ${entry}`).waitFor();
 }
 

@@ -27,7 +27,10 @@ async function retentionIsWithdrawn(ann) {
   await ann.at("undo-within").selectOption("604800");
   await ann.at("undo-suggestion").waitFor({ state: "hidden" });
   await ann.at("retention").selectOption("2592000");
-  await ann.at("confirm-dialog").getByText(/can be undone until .* erased from all disks by/).waitFor();
+  await ann
+    .at("confirm-dialog")
+    .getByText(/can be undone until .* erased from all disks by/)
+    .waitFor();
   await ann.confirm();
   await ann.at("pending-action").getByText("is shortening message retention to 30 days").waitFor();
   assert.equal(await ann.at("retention").inputValue(), "forever");
@@ -60,7 +63,10 @@ async function channelIsRestored(ann, ben, cleo) {
   await ann.at("undo").click();
   await ann.at("undo-name").fill("old-plans");
   await ann.at("form-submit").click();
-  await eventually("the lists are empty", async () => (await ann.at("pending-action").count()) + (await ben.at("pending-action").count()) === 0);
+  await eventually(
+    "the lists are empty",
+    async () => (await ann.at("pending-action").count()) + (await ben.at("pending-action").count()) === 0,
+  );
   await ben.open("#old-plans");
   await ben.sees("the old plan");
 }
@@ -73,7 +79,10 @@ async function lastMemberReturns(ben, cleo) {
   await ben.createChannel("board", { isPrivate: true });
   await ben.say("the budget");
   await ben.at("leave").click();
-  await ben.at("confirm-dialog").getByText(/last member.* can be undone until/).waitFor();
+  await ben
+    .at("confirm-dialog")
+    .getByText(/last member.* can be undone until/)
+    .waitFor();
   await ben.confirm();
   await ben.at("toast").getByText("You were the last member").waitFor();
   assert.deepEqual((await cleo.must("GET", "/v1/undo")).items, []);

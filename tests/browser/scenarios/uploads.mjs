@@ -41,7 +41,10 @@ async function sendsAfterSwitching(ann, api) {
   await ann.open("#plans");
   await ann.seesSent("the plan");
   assert.equal(await ann.at("composer").inputValue(), "");
-  assert.deepEqual((await api.history("#plans")).map(({ text, files }) => [text, files[0].name]), [["the plan", "plan.txt"]]);
+  assert.deepEqual(
+    (await api.history("#plans")).map(({ text, files }) => [text, files[0].name]),
+    [["the plan", "plan.txt"]],
+  );
   assert.deepEqual(await api.history("#other"), []);
 }
 
@@ -69,7 +72,9 @@ async function limitsImageHeight(ann) {
     canvas.getContext("2d").fillRect(0, 0, 4, 2000);
     return canvas.toDataURL();
   });
-  await ann.at("attach-input").setInputFiles({ name: "tall.png", mimeType: "image/png", buffer: Buffer.from(url.split(",")[1], "base64") });
+  await ann
+    .at("attach-input")
+    .setInputFiles({ name: "tall.png", mimeType: "image/png", buffer: Buffer.from(url.split(",")[1], "base64") });
   await ann.say("tall");
   await ann.seesSent("tall");
   const image = ann.at("picture").locator("img");

@@ -20,11 +20,18 @@ export async function play(stage) {
   const ann = await stage.person(1);
   await ann.signIn("ann", password);
   await ann.open("#photos");
-  const send = async (text, bytes, metadata) => ben.send("#photos", text, { files: [await upload(ben, bytes, { filename: text, filetype: "image/png", ...metadata })] });
+  const send = async (text, bytes, metadata) =>
+    ben.send("#photos", text, {
+      files: [await upload(ben, bytes, { filename: text, filetype: "image/png", ...metadata })],
+    });
   const [tall, wide] = [await draw(ann, 4, 2000, "image/png"), await draw(ann, 2400, 1200, "image/png")];
   await send("tall", tall, { width: 4, height: 2000 });
   await send("no dimensions", tall);
-  await send("rotated", rotated(await draw(ann, 2000, 100, "image/jpeg")), { filetype: "image/jpeg", width: 2000, height: 100 });
+  await send("rotated", rotated(await draw(ann, 2000, 100, "image/jpeg")), {
+    filetype: "image/jpeg",
+    width: 2000,
+    height: 100,
+  });
   const last = await send("wide", wide, { filename: LONG_NAME, width: 2400, height: 1200 });
   await limitsInlineHeight(ann);
   await zoomsAndPans(ann);
@@ -42,11 +49,14 @@ export async function play(stage) {
 }
 
 async function draw(person, width, height, type) {
-  const url = await person.page.evaluate(([width, height, type]) => {
-    const canvas = Object.assign(document.createElement("canvas"), { width, height });
-    canvas.getContext("2d").fillRect(0, 0, width, height);
-    return canvas.toDataURL(type);
-  }, [width, height, type]);
+  const url = await person.page.evaluate(
+    ([width, height, type]) => {
+      const canvas = Object.assign(document.createElement("canvas"), { width, height });
+      canvas.getContext("2d").fillRect(0, 0, width, height);
+      return canvas.toDataURL(type);
+    },
+    [width, height, type],
+  );
   return Buffer.from(url.split(",")[1], "base64");
 }
 
@@ -57,14 +67,19 @@ function rotated(jpeg) {
 }
 
 const image = (person) => person.at("picture-dialog").locator("img");
-const shows = (person, width) => eventually(`an image ${width} px wide is shown`, () => image(person).evaluate((one, width) => one.naturalWidth === width, width));
+const shows = (person, width) =>
+  eventually(`an image ${width} px wide is shown`, () =>
+    image(person).evaluate((one, width) => one.naturalWidth === width, width),
+  );
 const widthOf = async (person) => Math.round((await image(person).boundingBox()).width);
 
 async function limitsInlineHeight(ann) {
   for (const text of ["tall", "no dimensions", "rotated"]) {
     const picture = ann.message(text).getByTestId("picture");
     await picture.scrollIntoViewIfNeeded();
-    await eventually(`${text} has loaded upright`, () => picture.locator("img").evaluate((one) => one.naturalHeight === 2000));
+    await eventually(`${text} has loaded upright`, () =>
+      picture.locator("img").evaluate((one) => one.naturalHeight === 2000),
+    );
     const { height } = await picture.boundingBox();
     assert.ok(height <= 300, `${text}: ${height} px`);
   }
@@ -133,7 +148,10 @@ async function respondsToTouch(stage) {
     await session.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
   };
   await gesture([150, 250], [100, 300]);
-  await eventually("a pinch doubles the size", async () => (await widthOf(phone)) === 2 * phone.page.viewportSize().width);
+  await eventually(
+    "a pinch doubles the size",
+    async () => (await widthOf(phone)) === 2 * phone.page.viewportSize().width,
+  );
   await phone.at("zoom-reset").tap();
   await gesture([100], [300]);
   await shows(phone, 100);
@@ -144,12 +162,17 @@ async function respondsToTouch(stage) {
 async function showsExtension(container) {
   const name = container.getByTitle(LONG_NAME, { exact: true });
   const [outer, ending] = [await container.boundingBox(), await name.getByText(".png").boundingBox()];
-  assert.ok(await name.locator("bdi").evaluate((start) => start.scrollWidth > start.clientWidth), "the name is shortened");
+  assert.ok(
+    await name.locator("bdi").evaluate((start) => start.scrollWidth > start.clientWidth),
+    "the name is shortened",
+  );
   assert.ok(ending.width > 0 && ending.x + ending.width <= outer.x + outer.width, "the extension is visible");
 }
 
 async function shortensNames(ann) {
-  await ann.at("attach-input").setInputFiles({ name: LONG_NAME, mimeType: "application/octet-stream", buffer: Buffer.from("data") });
+  await ann
+    .at("attach-input")
+    .setInputFiles({ name: LONG_NAME, mimeType: "application/octet-stream", buffer: Buffer.from("data") });
   await showsExtension(ann.at("upload"));
   await ann.say("long name");
   await ann.seesSent("long name");
@@ -158,9 +181,14 @@ async function shortensNames(ann) {
 
 async function refusesAFolder(ann) {
   const { x, y } = await ann.at("composer").boundingBox();
-  const data = { items: [], files: [IMAGES, new URL("plain.jpg", IMAGES)].map((url) => fileURLToPath(url)), dragOperationsMask: 1 };
+  const data = {
+    items: [],
+    files: [IMAGES, new URL("plain.jpg", IMAGES)].map((url) => fileURLToPath(url)),
+    dragOperationsMask: 1,
+  };
   const session = await ann.page.context().newCDPSession(ann.page);
-  for (const type of ["dragEnter", "dragOver", "drop"]) await session.send("Input.dispatchDragEvent", { type, x: x + 20, y: y + 10, data });
+  for (const type of ["dragEnter", "dragOver", "drop"])
+    await session.send("Input.dispatchDragEvent", { type, x: x + 20, y: y + 10, data });
   await ann.page.getByText("Folders cannot be uploaded").waitFor();
   assert.match(await ann.at("upload").textContent(), /plain\.jpg/, "only the file beside it is attached");
 }

@@ -40,7 +40,14 @@ export async function play(stage) {
 }
 
 async function connectedNode(ann) {
-  return Number(await eventually("the page is connected", () => ann.evaluate((selector) => document.querySelector(selector)?.dataset.node, testId("banner", { state: "connected" }))));
+  return Number(
+    await eventually("the page is connected", () =>
+      ann.evaluate(
+        (selector) => document.querySelector(selector)?.dataset.node,
+        testId("banner", { state: "connected" }),
+      ),
+    ),
+  );
 }
 
 async function open(ann, hash, selector) {
@@ -58,12 +65,16 @@ async function writing(ann, ben) {
   await open(ann, "#/c/other", testId("join"));
   await open(ann, "#/c/talk", COMPOSER);
   await ann.sees(SENT, "line 30");
-  assert.ok(await ann.evaluate((selector) => document.querySelector(selector).offsetHeight >= 36, COMPOSER), "the message box has its height");
+  assert.ok(
+    await ann.evaluate((selector) => document.querySelector(selector).offsetHeight >= 36, COMPOSER),
+    "the message box has its height",
+  );
 
   await ann.type(COMPOSER, "**list**\n- a\nb\nc\nd\ne");
   await ben.send("#talk", "while typing");
   await ann.sees(SENT, "while typing");
-  const hidden = (selector) => [document.querySelector(selector)].map((it) => it.scrollHeight - it.scrollTop - it.clientHeight)[0];
+  const hidden = (selector) =>
+    [document.querySelector(selector)].map((it) => it.scrollHeight - it.scrollTop - it.clientHeight)[0];
   await eventually("the newest message is in sight", async () => (await ann.evaluate(hidden, testId("messages"))) < 2);
   await ann.click(testId("write-preview"));
   await ann.sees(`${testId("draft-preview")} li`, "e");
@@ -85,7 +96,9 @@ async function threads(ann, ben) {
   await ann.hover(message);
   await ann.click(`${message} ${testId("reply")}`);
   await ann.type(`${testId("thread")} ${testId("composer")}`, `I do.${KEYS.enter}`);
-  await eventually("the reply is in the thread", async () => (await ben.history("#talk")).some(({ text, thread }) => text === "I do." && thread === seq));
+  await eventually("the reply is in the thread", async () =>
+    (await ben.history("#talk")).some(({ text, thread }) => text === "I do." && thread === seq),
+  );
   await ann.click(testId("close-thread"));
   await ann.sees(`${message} ${testId("replies")}`, "1 reply");
 }
@@ -97,21 +110,32 @@ async function media(ann) {
   await ann.inspect("media");
   for (const kind of ["video", "audio"]) {
     await ann.click(`.player.${kind} ${testId("play")}`);
-    await eventually(`one click plays the ${kind}`, () => ann.evaluate((kind) => document.querySelector(kind)?.currentTime > 0, kind));
+    await eventually(`one click plays the ${kind}`, () =>
+      ann.evaluate((kind) => document.querySelector(kind)?.currentTime > 0, kind),
+    );
   }
 }
 
 async function catchingUp(ann, account, ben) {
   await account.must("PUT", "/v1/me/keywords", { keywords: ["cake"] });
   await account.must("PUT", "/v1/me/preferences/section:a", { value: "1 Projects" });
-  await account.must("POST", "/v1/scheduled", { to: "#talk", text: "Good morning", at: new Date(Date.now() + 3_600_000).toISOString() });
+  await account.must("POST", "/v1/scheduled", {
+    to: "#talk",
+    text: "Good morning",
+    at: new Date(Date.now() + 3_600_000).toISOString(),
+  });
   await ben.send("@ann", "Lunch at **noon**?");
   await open(ann, "#/unreads", `${testId("unread-group")} strong`);
   await ann.inspect("unreads");
   await open(ann, "#/activity", `${testId("activity-view")} ${testId("keyword")}`);
   await ann.inspect("activity");
   await ann.narrow(async () => {
-    for (const [name, hash, selector] of [["home", "#/", "nav-dms-badge"], ["dms", "#/dms", "direct-row"], ["unreads", "#/unreads", "unread-group"], ["talk", "#/c/talk", "scheduled-here"]]) {
+    for (const [name, hash, selector] of [
+      ["home", "#/", "nav-dms-badge"],
+      ["dms", "#/dms", "direct-row"],
+      ["unreads", "#/unreads", "unread-group"],
+      ["talk", "#/c/talk", "scheduled-here"],
+    ]) {
       await open(ann, hash, testId(selector));
       await ann.inspect(`narrow-${name}`);
     }
@@ -129,7 +153,9 @@ async function outage(stage, ann, ben) {
   for (const node of [2, 3]) await director.kill(node);
   await send(ann, "during the outage", "plain.jpg");
   await ann.sees(testId("message", { state: "pending" }), "during the outage");
-  await eventually("all is stored", () => ann.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))));
+  await eventually("all is stored", () =>
+    ann.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))),
+  );
   await ann.reload();
   await ann.sees(SENT, "line 30");
   await ann.sees(testId("message", { state: "pending" }), "during the outage");
@@ -139,7 +165,10 @@ async function outage(stage, ann, ben) {
   await director.start(3);
   await ann.sees(SENT, "during the outage");
   const sent = (await ben.history("#talk")).filter(({ text }) => text === "during the outage");
-  assert.deepEqual(sent.map(({ files }) => files.map(({ name }) => name)), [["plain.jpg"]]);
+  assert.deepEqual(
+    sent.map(({ files }) => files.map(({ name }) => name)),
+    [["plain.jpg"]],
+  );
 }
 
 async function failover(stage, ann, ben) {
@@ -150,5 +179,8 @@ async function failover(stage, ann, ben) {
   await ben.send("#talk", "yes");
   await ann.sees(SENT, "yes");
   assert.notEqual(await connectedNode(ann), node);
-  assert.deepEqual((await ben.history("#talk")).slice(-2).map(({ text }) => text), ["still there", "yes"]);
+  assert.deepEqual(
+    (await ben.history("#talk")).slice(-2).map(({ text }) => text),
+    ["still there", "yes"],
+  );
 }

@@ -22,22 +22,41 @@ export async function play(stage) {
 
 /** Pastes as the browser would, which inserts the plain text unless the page has handled the event. */
 function paste(person, plain, html = "") {
-  return person.at("composer").evaluate((input, [plain, html]) => {
-    const clipboardData = new DataTransfer();
-    clipboardData.setData("text/plain", plain);
-    clipboardData.setData("text/html", html);
-    input.focus();
-    if (input.dispatchEvent(new ClipboardEvent("paste", { clipboardData, cancelable: true }))) document.execCommand("insertText", false, plain);
-  }, [plain, html]);
+  return person.at("composer").evaluate(
+    (input, [plain, html]) => {
+      const clipboardData = new DataTransfer();
+      clipboardData.setData("text/plain", plain);
+      clipboardData.setData("text/html", html);
+      input.focus();
+      if (input.dispatchEvent(new ClipboardEvent("paste", { clipboardData, cancelable: true })))
+        document.execCommand("insertText", false, plain);
+    },
+    [plain, html],
+  );
 }
 
 async function pasting(ann) {
   for (const [html, markdown] of [
-    ['<p>See <a href="https://a.org/x_(1)">the [new] plan</a>, <b>now </b>or <i>never</i>.</p><p>Next<br>line</p>', "See [the \u206e[new\u206e] plan](https://a.org/x_%281%29), **now** or _never_.\nNext\nline"],
-    ['<b style="font-weight:normal"><p><span style="font-weight:700">Docs</span><span> text</span></p><ol><li><p>one</p></li><ul><li><p>inner</p></li></ul><li>two</li></ol></b>', "**Docs** text\n1. one\n   - inner\n2. two"],
-    ["<style>p { color: red }</style><h2>Title</h2>\n<pre>a  \n\n\n  b</pre><blockquote>said</blockquote>", "## Title\n```\na  \n\n\n  b\n```\n> said"],
-    ["<table><tr><th>a</th><th>b</th></tr><tr><td><code>1</code></td><td>2</td></tr></table>", "| a | b |\n| --- | --- |\n| `1` | 2 |"],
-    ['<a href="javascript:alert(1)">run</a><img src="https://elsewhere.example/x" onerror="alert(1)"><script>alert(1)</script>', "plain"],
+    [
+      '<p>See <a href="https://a.org/x_(1)">the [new] plan</a>, <b>now </b>or <i>never</i>.</p><p>Next<br>line</p>',
+      "See [the \u206e[new\u206e] plan](https://a.org/x_%281%29), **now** or _never_.\nNext\nline",
+    ],
+    [
+      '<b style="font-weight:normal"><p><span style="font-weight:700">Docs</span><span> text</span></p><ol><li><p>one</p></li><ul><li><p>inner</p></li></ul><li>two</li></ol></b>',
+      "**Docs** text\n1. one\n   - inner\n2. two",
+    ],
+    [
+      "<style>p { color: red }</style><h2>Title</h2>\n<pre>a  \n\n\n  b</pre><blockquote>said</blockquote>",
+      "## Title\n```\na  \n\n\n  b\n```\n> said",
+    ],
+    [
+      "<table><tr><th>a</th><th>b</th></tr><tr><td><code>1</code></td><td>2</td></tr></table>",
+      "| a | b |\n| --- | --- |\n| `1` | 2 |",
+    ],
+    [
+      '<a href="javascript:alert(1)">run</a><img src="https://elsewhere.example/x" onerror="alert(1)"><script>alert(1)</script>',
+      "plain",
+    ],
     ['<div style="white-space: pre;"><div><span style="font-weight: bold;">def</span> f():</div></div>', "plain"],
     [`<b>large</b>${" ".repeat(1 << 20)}`, "plain"],
     [`${"<span>".repeat(200)}<b>deep</b>`, "plain"],
@@ -55,7 +74,12 @@ async function pasting(ann) {
 }
 
 async function lists(ann) {
-  for (const [first, expected] of [["- a", "- a\n- b\nend"], ["9. a", "9. a\n10. b\nend"], ["  * [x] a", "  * [x] a\n  * [ ] b\nend"], ["-a", "-a\nb\n\nend"]]) {
+  for (const [first, expected] of [
+    ["- a", "- a\n- b\nend"],
+    ["9. a", "9. a\n10. b\nend"],
+    ["  * [x] a", "  * [x] a\n  * [ ] b\nend"],
+    ["-a", "-a\nb\n\nend"],
+  ]) {
     await ann.at("composer").fill(first);
     for (const key of ["Shift+Enter", "b", "Shift+Enter", "Shift+Enter", ..."end"]) await ann.page.keyboard.press(key);
     await boxHolds(ann, expected);
@@ -103,7 +127,12 @@ async function mentions(stage, ann, cleo) {
 
   const names = ["dan", "eve", "fay", "gus"];
   for (const name of names) await stage.account(name).register();
-  await ann.say(names.slice(1).map((name) => `＠${name}`).join("、") + "!");
+  await ann.say(
+    names
+      .slice(1)
+      .map((name) => `＠${name}`)
+      .join("、") + "!",
+  );
   await ann.at("not-notified").getByText("3 people were not notified.").waitFor();
   await inspect(ann, "not-notified");
   await ann.at("add-mentioned").getByText("Add all").click();
@@ -120,7 +149,10 @@ async function links(ann, cleo) {
   await ann.at("message-preview").getByText("the new text").waitFor();
   await navigate(ann, "#/c/other");
   await ann.page.locator('.topic a[href="https://example.org/a_b"]').waitFor();
-  assert.match(await ann.page.locator(".conversation > header .topic").first().textContent(), /Board: https:\/\/example.org\/a_b \*now\*$/);
+  assert.match(
+    await ann.page.locator(".conversation > header .topic").first().textContent(),
+    /Board: https:\/\/example.org\/a_b \*now\*$/,
+  );
   await ann.open("#talk");
 }
 
@@ -128,16 +160,23 @@ async function reminders(ann) {
   await ann.say("/remind @ben send the report in 10m");
   await ann.at("command-error").getByText("only for yourself").waitFor();
   await ann.say("/remind me every Friday at 3pm to water the plants");
-  await ann.at("toast").getByText(/Reminder set for Fri.*15:00. Repeats every week/).waitFor();
+  await ann
+    .at("toast")
+    .getByText(/Reminder set for Fri.*15:00. Repeats every week/)
+    .waitFor();
   await ann.say("/remind me to renew the domain tomorrow evening");
   await ann.at("schedule-note").waitFor();
   const dialog = ann.at("form-dialog");
-  assert.deepEqual([await dialog.locator("[name=time]").inputValue(), await dialog.locator("[name=text]").inputValue()], ["18:00", "renew the domain"]);
+  assert.deepEqual(
+    [await dialog.locator("[name=time]").inputValue(), await dialog.locator("[name=text]").inputValue()],
+    ["18:00", "renew the domain"],
+  );
   await dialog.locator("[name=every]").selectOption("day");
   await inspect(ann, "remind-dialog");
   await ann.at("form-submit").click();
   await ann.at("open-scheduled").click();
-  for (const rule of ["Repeats every day", "Repeats every week"]) await ann.at("scheduled-item").getByText(rule).waitFor();
+  for (const rule of ["Repeats every day", "Repeats every week"])
+    await ann.at("scheduled-item").getByText(rule).waitFor();
   await inspect(ann, "repeating");
   await ann.open("#talk");
 }
@@ -156,7 +195,10 @@ async function scheduledMessages(ann, cleo) {
 }
 
 async function titles(ann) {
-  for (const [title, label] of [["C++", "#c"], ["C#", "#c-2"]]) {
+  for (const [title, label] of [
+    ["C++", "#c"],
+    ["C#", "#c-2"],
+  ]) {
     await ann.at("create-channel").click();
     await ann.at("channel-name").fill(title);
     await ann.at("channel-submit").click();

@@ -38,7 +38,11 @@ export function watchEyes() {
   const find = (isThread) => document.querySelector(isThread ? ".thread .messages" : '[data-testid="messages"]');
   const isCovered = (log, isThread) => {
     const thread = !isThread && find(true)?.getBoundingClientRect();
-    return document.querySelector("dialog[open]") || !log.checkVisibility({ visibilityProperty: true }) || (thread && thread.left < log.getBoundingClientRect().left + 50);
+    return (
+      document.querySelector("dialog[open]") ||
+      !log.checkVisibility({ visibilityProperty: true }) ||
+      (thread && thread.left < log.getBoundingClientRect().left + 50)
+    );
   };
   /** Scrolls a list, and returns its rows on the screen. */
   const look = (isThread = false, pixels = 0) => {
@@ -48,16 +52,25 @@ export function watchEyes() {
     const [key, box, before] = [isThread ? `${channel} threads` : channel, log.getBoundingClientRect(), log.scrollTop];
     if (pixels !== 0) log.scrollTop += pixels;
     const moved = log.scrollTop - before;
-    const all = [...log.querySelectorAll("[data-seq]")].map((row) => ({ seq: Number(row.dataset.seq), ...row.getBoundingClientRect().toJSON() }));
-    const within = (above, below) => all.filter(({ top, bottom }) => bottom > box.top - above && top < box.bottom + below);
+    const all = [...log.querySelectorAll("[data-seq]")].map((row) => ({
+      seq: Number(row.dataset.seq),
+      ...row.getBoundingClientRect().toJSON(),
+    }));
+    const within = (above, below) =>
+      all.filter(({ top, bottom }) => bottom > box.top - above && top < box.bottom + below);
     if (document.hasFocus() && !globalThis.isAway && !isCovered(log, isThread)) {
       for (const { seq } of within(Math.max(0, moved), Math.max(0, -moved))) (seen[key] ??= {})[seq] = true;
-      if (moved > 0 && log.scrollHeight - log.scrollTop - log.clientHeight < 40) skipped[key] = Math.max(skipped[key] ?? 0, all.at(-1).seq);
+      if (moved > 0 && log.scrollHeight - log.scrollTop - log.clientHeight < 40)
+        skipped[key] = Math.max(skipped[key] ?? 0, all.at(-1).seq);
     }
     return { channel, rows: within(0, 0).map(({ seq, top, bottom }) => ({ seq, top, bottom })) };
   };
   const lookAtBoth = () => [false, true].forEach((isThread) => look(isThread));
-  new MutationObserver(lookAtBoth).observe(document, { childList: true, subtree: true, attributeFilter: ["hidden", "data-unread", "open"] });
+  new MutationObserver(lookAtBoth).observe(document, {
+    childList: true,
+    subtree: true,
+    attributeFilter: ["hidden", "data-unread", "open"],
+  });
   for (const type of ["scroll", "resize", "focus"]) addEventListener(type, lookAtBoth, true);
   globalThis.eyes = { seen, skipped, look };
 }

@@ -13,7 +13,10 @@ export class Authenticator {
   static async scan(person) {
     await person.at("totp-qr").waitFor();
     const input = await person.page.screenshot();
-    const uri = execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", "png:-"], { input, encoding: "utf8" });
+    const uri = execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", "png:-"], {
+      input,
+      encoding: "utf8",
+    });
     assert.match(uri, /^otpauth:\/\/totp\//);
     const secret = new URL(uri.trim()).searchParams.get("secret");
     assert.equal(await person.at("totp-secret").textContent(), secret, "the key for manual entry");
@@ -23,7 +26,9 @@ export class Authenticator {
   /** Returns an unused code. Nodes accept the next time step too, so two codes are available without waiting. */
   nextCode() {
     this.#lastStep = Math.max(this.#lastStep + 1, Math.floor(Date.now() / 1000 / STEP_S));
-    return execFileSync("oathtool", ["--totp", "--base32", `--now=@${this.#lastStep * STEP_S}`, this.secret], { encoding: "utf8" }).trim();
+    return execFileSync("oathtool", ["--totp", "--base32", `--now=@${this.#lastStep * STEP_S}`, this.secret], {
+      encoding: "utf8",
+    }).trim();
   }
 
   /** Completes the setup dialog, and returns the recovery codes, whose dialog stays open. */

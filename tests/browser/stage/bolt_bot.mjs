@@ -16,14 +16,29 @@ const app = new App({ token, appToken, socketMode: true, logLevel: LogLevel.WARN
 
 const plain = (text) => ({ type: "plain_text", text });
 const button = (id, label, more) => ({ type: "button", action_id: id, value: "v42", text: plain(label), ...more });
-const question = { title: plain("Reject"), text: plain("The release will be <b>discarded</b>."), confirm: plain("Yes"), deny: plain("No") };
+const question = {
+  title: plain("Reject"),
+  text: plain("The release will be <b>discarded</b>."),
+  confirm: plain("Yes"),
+  deny: plain("No"),
+};
 
 function withButtons(text, elements) {
-  return { text, blocks: [{ type: "section", text: { type: "mrkdwn", text } }, { type: "actions", elements }] };
+  return {
+    text,
+    blocks: [
+      { type: "section", text: { type: "mrkdwn", text } },
+      { type: "actions", elements },
+    ],
+  };
 }
 
 app.event("app_mention", ({ event, say }) => {
-  const buttons = [button("approve", "Approve", { style: "primary" }), button("reject", "Reject", { style: "danger", confirm: question }), button("details", "<i>Details</i>")];
+  const buttons = [
+    button("approve", "Approve", { style: "primary" }),
+    button("reject", "Reject", { style: "danger", confirm: question }),
+    button("details", "<i>Details</i>"),
+  ];
   return say({ ...withButtons(`Deploy ${event.text.split(" ").at(-1)}?`, buttons), thread_ts: event.thread_ts });
 });
 
@@ -34,7 +49,10 @@ app.action("sure", async ({ ack, action, respond }) => {
 
 app.action("take", async ({ ack, action, body, respond }) => {
   await ack();
-  await respond({ blocks: body.message.blocks.filter(({ block_id: id }) => id !== action.block_id), replace_original: true });
+  await respond({
+    blocks: body.message.blocks.filter(({ block_id: id }) => id !== action.block_id),
+    replace_original: true,
+  });
 });
 
 app.action(/approve|reject|details|undo/, async ({ ack, action, body, client, respond }) => {
@@ -42,13 +60,24 @@ app.action(/approve|reject|details|undo/, async ({ ack, action, body, client, re
   process.send({ action: action.action_id, value: action.value, user: user.name });
   await ack();
   const [channel, { ts, thread_ts }] = [body.channel.id, body.message];
-  if (action.action_id === "details") await client.chat.postEphemeral({ channel, thread_ts, user: user.id, text: `Secret *plan* for ${user.name}` });
+  if (action.action_id === "details")
+    await client.chat.postEphemeral({ channel, thread_ts, user: user.id, text: `Secret *plan* for ${user.name}` });
   else if (action.action_id === "reject") await respond({ text: `Rejected by ${user.name}`, replace_original: true });
-  else await client.chat.update({ channel, ts, ...withButtons(`Approved by ${user.name}`, [button("undo", "Roll back")]), attachments: [{ color: "good", text: "Rolling out" }] });
+  else
+    await client.chat.update({
+      channel,
+      ts,
+      ...withButtons(`Approved by ${user.name}`, [button("undo", "Roll back")]),
+      attachments: [{ color: "good", text: "Rolling out" }],
+    });
 });
 
 app.command("/deploy", async ({ ack, command, respond }) => {
-  const request = (name) => ({ type: "section", text: { type: "mrkdwn", text: `Request for *${name}*` }, accessory: button("take", "Take") });
+  const request = (name) => ({
+    type: "section",
+    text: { type: "mrkdwn", text: `Request for *${name}*` },
+    accessory: button("take", "Take"),
+  });
   if (command.text === "list") return ack({ response_type: "in_channel", blocks: ["web", "api", "db"].map(request) });
   if (command.text === "stop") return ack(withButtons("Sure?", [button("sure", "Stop", { style: "danger" })]));
   if (command.text !== "later") return ack(`Queued ${command.text}`);

@@ -25,6 +25,9 @@ export async function pair(stage) {
 /** Scrolls to an end of the loaded messages, and waits for the next page. `end` is `first` or `last`. */
 export async function scrollOn(person, end) {
   const log = person.at("messages");
-  const before = await log.evaluate((it, end) => ((it.scrollTop = end === "first" ? 1 : it.scrollHeight - it.clientHeight - 100), it.dataset[end]), end);
+  const before = await log.evaluate(
+    (it, end) => ((it.scrollTop = end === "first" ? 1 : it.scrollHeight - it.clientHeight - 100), it.dataset[end]),
+    end,
+  );
   await person.page.locator(`[data-testid="messages"]:not([data-${end}="${before}"])`).waitFor();
 }

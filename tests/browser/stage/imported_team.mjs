@@ -22,11 +22,34 @@ export async function importTeam(owner, { people, channels, messages }) {
   const names = [...new Set(channels.flat())];
   await apply(names.map((name) => ({ type: "account", name, merge: true })));
   const ids = await firstIds("accounts");
-  await apply(numbered(people, (number) => ({ type: "account", name: `person${number}`, display_name: `Person Number ${number}` })));
+  await apply(
+    numbered(people, (number) => ({
+      type: "account",
+      name: `person${number}`,
+      display_name: `Person Number ${number}`,
+    })),
+  );
   const created = new Date(BEGAN_MS).toISOString();
-  await apply(channels.map((members, number) => ({ type: "conversation", kind: "public", name: `room-${number}`, created, members: members.map((name) => ids[names.indexOf(name)]) })));
+  await apply(
+    channels.map((members, number) => ({
+      type: "conversation",
+      kind: "public",
+      name: `room-${number}`,
+      created,
+      members: members.map((name) => ids[names.indexOf(name)]),
+    })),
+  );
   const [conversation] = await firstIds("conversations");
   const time = (number) => new Date(BEGAN_MS + (number + 1) * 1_000).toISOString();
-  await apply(numbered(messages, (number) => ({ type: "message", conversation, seq: number + 1, author: ids[0], time: time(number), text: `message ${number} of the **history**` })));
+  await apply(
+    numbered(messages, (number) => ({
+      type: "message",
+      conversation,
+      seq: number + 1,
+      author: ids[0],
+      time: time(number),
+      text: `message ${number} of the **history**`,
+    })),
+  );
   await apply([{ type: "finish" }]);
 }

@@ -26,7 +26,9 @@ export class Mailbox {
 
   /** Waits for a mail whose text contains `part`. With `HOLDFAST_SCREENSHOTS=DIR`, it is added to `DIR/mails.txt`. */
   async receive(address, part) {
-    const { Subject: subject, Text: text } = await eventually(`${address} gets a mail with "${part}"`, async () => (await this.all(address)).find(({ Text }) => Text.includes(part)));
+    const { Subject: subject, Text: text } = await eventually(`${address} gets a mail with "${part}"`, async () =>
+      (await this.all(address)).find(({ Text }) => Text.includes(part)),
+    );
     const directory = process.env.HOLDFAST_SCREENSHOTS;
     if (directory) appendFileSync(`${directory}/mails.txt`, `To: ${address}\nSubject: ${subject}\n\n${text}\n\n`);
     return { subject, text };

@@ -29,7 +29,11 @@ export class Provider {
   /** Starts the provider that the nodes are configured for. `people` has each subject's claims. */
   static async start(director, clientOrigin, people) {
     const { issuer, clientId, clientSecret } = director.settings;
-    const client = { client_id: clientId, client_secret: clientSecret, redirect_uris: [`${clientOrigin}/sso/callback`] };
+    const client = {
+      client_id: clientId,
+      client_secret: clientSecret,
+      redirect_uris: [`${clientOrigin}/sso/callback`],
+    };
     client.grant_types = ["authorization_code", "refresh_token"];
     const provider = Object.assign(new Provider(), { issuer, client, people });
     provider.rotateKey();
@@ -48,7 +52,10 @@ export class Provider {
   /** Signs with a new key, and no longer publishes the old one. */
   rotateKey() {
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-    const lifetimes = ["AccessToken", "Grant", "IdToken", "Interaction", "RefreshToken", "Session"].map((kind) => [kind, LIFETIME_S]);
+    const lifetimes = ["AccessToken", "Grant", "IdToken", "Interaction", "RefreshToken", "Session"].map((kind) => [
+      kind,
+      LIFETIME_S,
+    ]);
     this.#oidc = new OidcProvider(this.issuer, {
       clients: [this.client],
       jwks: { keys: [{ ...privateKey.export({ format: "jwk" }), kid: randomUUID() }] },
@@ -58,7 +65,8 @@ export class Provider {
       pkce: { required: () => true },
       ttl: Object.fromEntries(lifetimes),
       rotateRefreshToken: true,
-      findAccount: (_context, sub) => this.people[sub] && { accountId: sub, claims: () => ({ sub, ...this.people[sub] }) },
+      findAccount: (_context, sub) =>
+        this.people[sub] && { accountId: sub, claims: () => ({ sub, ...this.people[sub] }) },
       loadExistingGrant: grantEverything,
     });
     this.#callback = this.#oidc.callback();
@@ -72,7 +80,9 @@ export class Provider {
     if (!request.url.startsWith("/interaction/")) return this.#callback(request, response);
     if (request.method === "GET") return response.setHeader("content-type", "text/html").end(SIGN_IN_PAGE);
     const form = new URLSearchParams(await text(request));
-    const result = form.has("cancel") ? { error: "access_denied" } : { login: { accountId: form.get("login") }, consent: {} };
+    const result = form.has("cancel")
+      ? { error: "access_denied" }
+      : { login: { accountId: form.get("login") }, consent: {} };
     return this.#oidc.interactionFinished(request, response, result);
   }
 }

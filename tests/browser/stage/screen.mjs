@@ -29,10 +29,12 @@ export function boxHolds(person, text) {
 
 /** Whether a message is in the visible part of its list. */
 export function isOnScreen(message) {
-  return message.evaluateAll((all) => all.some((row) => {
-    const [{ top, bottom }, list] = [row.getBoundingClientRect(), row.closest(".messages").getBoundingClientRect()];
-    return top >= list.top && bottom <= list.bottom + 1;
-  }));
+  return message.evaluateAll((all) =>
+    all.some((row) => {
+      const [{ top, bottom }, list] = [row.getBoundingClientRect(), row.closest(".messages").getBoundingClientRect()];
+      return top >= list.top && bottom <= list.bottom + 1;
+    }),
+  );
 }
 
 export function navigate(person, hash) {
@@ -40,7 +42,9 @@ export function navigate(person, hash) {
 }
 
 export function attach(person, name, contents) {
-  return person.at("attach-input").setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(contents) });
+  return person
+    .at("attach-input")
+    .setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(contents) });
 }
 
 /** Attaches a file from the disk. Playwright decodes a buffer in the page, which takes seconds of CPU time for a large one. */
@@ -53,5 +57,7 @@ export function attachLarge(person, name, contents) {
 
 /** Waits until the page would close without a warning, because all that is unsent is on disk. */
 export function isSaved(person) {
-  return eventually("all is stored", () => person.page.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))));
+  return eventually("all is stored", () =>
+    person.page.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))),
+  );
 }

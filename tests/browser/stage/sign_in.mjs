@@ -10,7 +10,9 @@ export async function checkScreen(person, name) {
   assert.deepEqual(await violations(person, name), []);
   const overflowing = await person.page
     .locator(".sign, .scroll, dialog")
-    .evaluateAll((boxes) => boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.outerHTML.slice(0, 80)));
+    .evaluateAll((boxes) =>
+      boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.outerHTML.slice(0, 80)),
+    );
   assert.deepEqual(overflowing, [], name);
 }
 
@@ -19,7 +21,9 @@ export function seesError(person, testid, code) {
 }
 
 export function hasFocus(locator) {
-  return eventually(`${locator} has the focus`, () => locator.evaluate((element) => element === document.activeElement));
+  return eventually(`${locator} has the focus`, () =>
+    locator.evaluate((element) => element === document.activeElement),
+  );
 }
 
 /** Opens a route without loading the page again. */
@@ -47,7 +51,8 @@ export async function openTeamSettings(person) {
 
 /** Runs `act`, and waits until the node has answered the change of settings that it causes. */
 export async function changesSettings({ page }, act) {
-  const isChange = (response) => response.request().method() === "PATCH" && response.url().endsWith("/v1/admin/settings");
+  const isChange = (response) =>
+    response.request().method() === "PATCH" && response.url().endsWith("/v1/admin/settings");
   const [response] = await Promise.all([page.waitForResponse(isChange), act()]);
   assert.equal(response.status(), 200);
   return response.json();

@@ -12,9 +12,19 @@ export async function upload(account, bytes, metadata) {
     assert.ok(response.ok, `${method} ${path}: ${response.status}`);
     return response;
   };
-  const encoded = Object.entries(metadata).map(([name, value]) => `${name} ${Buffer.from(String(value)).toString("base64")}`);
-  const created = await request("POST", "/v1/files", { "upload-length": String(bytes.length), "upload-metadata": encoded.join(",") });
+  const encoded = Object.entries(metadata).map(
+    ([name, value]) => `${name} ${Buffer.from(String(value)).toString("base64")}`,
+  );
+  const created = await request("POST", "/v1/files", {
+    "upload-length": String(bytes.length),
+    "upload-metadata": encoded.join(","),
+  });
   const { id } = await created.json();
-  await request("PATCH", `/v1/files/${id}`, { "upload-offset": "0", "content-type": "application/offset+octet-stream" }, bytes);
+  await request(
+    "PATCH",
+    `/v1/files/${id}`,
+    { "upload-offset": "0", "content-type": "application/offset+octet-stream" },
+    bytes,
+  );
   return id;
 }

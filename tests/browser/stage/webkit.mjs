@@ -45,21 +45,37 @@ class WebKitStage extends Stage {
   }
 
   async launch() {
-    const display = this.#start(["Xvfb", "-displayfd", "1", "-screen", "0", "1400x1000x24", "-nolisten", "tcp"], { stdio: ["ignore", "pipe", "ignore"] });
+    const display = this.#start(["Xvfb", "-displayfd", "1", "-screen", "0", "1400x1000x24", "-nolisten", "tcp"], {
+      stdio: ["ignore", "pipe", "ignore"],
+    });
     const [number] = await once(display.stdout, "data", { signal: AbortSignal.timeout(PATIENCE_MS) });
     const port = await freePort();
-    const env = { ...process.env, DISPLAY: `:${String(number).trim()}`, TZ: "UTC", NO_AT_BRIDGE: "1", WEBKIT_DISABLE_COMPOSITING_MODE: "1", no_proxy: "*" };
+    const env = {
+      ...process.env,
+      DISPLAY: `:${String(number).trim()}`,
+      TZ: "UTC",
+      NO_AT_BRIDGE: "1",
+      WEBKIT_DISABLE_COMPOSITING_MODE: "1",
+      no_proxy: "*",
+    };
     this.#start(["WebKitWebDriver", `--port=${port}`, "--host=127.0.0.1"], { env, stdio: "ignore" });
     this.url = `http://127.0.0.1:${port}`;
     await eventually("the driver listens", () => this.command("GET", "/status").catch(() => null));
-    const { sessionId } = await this.command("POST", "/session", { capabilities: { alwaysMatch: { acceptInsecureCerts: true } } });
+    const { sessionId } = await this.command("POST", "/session", {
+      capabilities: { alwaysMatch: { acceptInsecureCerts: true } },
+    });
     this.url += `/session/${sessionId}`;
   }
 
   async command(method, path, body) {
-    const response = await fetch(this.url + path, { method, body: body && JSON.stringify(body), signal: AbortSignal.timeout(2 * PATIENCE_MS) });
+    const response = await fetch(this.url + path, {
+      method,
+      body: body && JSON.stringify(body),
+      signal: AbortSignal.timeout(2 * PATIENCE_MS),
+    });
     const { value } = await response.json();
-    if (!response.ok) throw Object.assign(new Error(`${path}: ${value.error}: ${value.message}`), { code: value.error });
+    if (!response.ok)
+      throw Object.assign(new Error(`${path}: ${value.error}: ${value.message}`), { code: value.error });
     return value;
   }
 
@@ -95,11 +111,15 @@ class WebKitUser {
 
   /** Collects the page's errors from now on, and passes those so far to the stage. */
   async watch() {
-    this.stage.problems.push(...(await this.evaluate(() => {
-      const report = (event) => globalThis.problems.push(`${event.type}: ${event.message ?? event.reason ?? event.violatedDirective}`);
-      if (!globalThis.problems) for (const type of ["error", "unhandledrejection", "securitypolicyviolation"]) addEventListener(type, report);
-      return (globalThis.problems ??= []).splice(0);
-    })));
+    this.stage.problems.push(
+      ...(await this.evaluate(() => {
+        const report = (event) =>
+          globalThis.problems.push(`${event.type}: ${event.message ?? event.reason ?? event.violatedDirective}`);
+        if (!globalThis.problems)
+          for (const type of ["error", "unhandledrejection", "securitypolicyviolation"]) addEventListener(type, report);
+        return (globalThis.problems ??= []).splice(0);
+      })),
+    );
   }
 
   async reload() {
@@ -110,20 +130,32 @@ class WebKitUser {
 
   /** Waits for a visible element that contains `text`, and returns the last one. */
   sees(selector, text = "") {
-    const find = (selector, text) => [...document.querySelectorAll(selector)].findLast((one) => one.checkVisibility() && one.textContent.includes(text));
+    const find = (selector, text) =>
+      [...document.querySelectorAll(selector)].findLast(
+        (one) => one.checkVisibility() && one.textContent.includes(text),
+      );
     return eventually(`${selector} shows "${text}"`, () => this.evaluate(find, selector, text));
   }
 
   /** The page may replace an element between two commands. */
   click(selector, text) {
     const retry = (error) => (/stale|intercepted|interactable/.test(error.code) ? false : Promise.reject(error));
-    return eventually(`${selector} is clicked`, async () => this.stage.command("POST", `/element/${(await this.sees(selector, text))[ELEMENT]}/click`, {}).then(() => true, retry));
+    return eventually(`${selector} is clicked`, async () =>
+      this.stage
+        .command("POST", `/element/${(await this.sees(selector, text))[ELEMENT]}/click`, {})
+        .then(() => true, retry),
+    );
   }
 
   /** Presses real keys. A `\n` is Shift+Enter. */
   async press(text) {
-    const key = (value) => [{ type: "keyDown", value }, { type: "keyUp", value }];
-    const actions = [...text].flatMap((char) => (char === "\n" ? [key(KEYS.shift)[0], ...key(KEYS.enter), key(KEYS.shift)[1]] : key(char)));
+    const key = (value) => [
+      { type: "keyDown", value },
+      { type: "keyUp", value },
+    ];
+    const actions = [...text].flatMap((char) =>
+      char === "\n" ? [key(KEYS.shift)[0], ...key(KEYS.enter), key(KEYS.shift)[1]] : key(char),
+    );
     await this.stage.command("POST", "/actions", { actions: [{ type: "key", id: "keyboard", actions }] });
   }
 
@@ -159,8 +191,12 @@ class WebKitUser {
 
   /** Runs axe. With `HOLDFAST_SCREENSHOTS=DIR`, it also saves a picture, which `GTK_THEME=Adwaita:dark` makes dark. */
   async inspect(name) {
-    if (await this.evaluate(() => !globalThis.axe)) await this.stage.command("POST", "/execute/sync", { script: AXE, args: [] });
-    const run = () => globalThis.axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "best-practice"] }).then(({ violations }) => violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`));
+    if (await this.evaluate(() => !globalThis.axe))
+      await this.stage.command("POST", "/execute/sync", { script: AXE, args: [] });
+    const run = () =>
+      globalThis.axe
+        .run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "best-practice"] })
+        .then(({ violations }) => violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`));
     assert.deepEqual(await this.evaluate(run), [], name);
     const directory = process.env.HOLDFAST_SCREENSHOTS;
     if (directory) await this.screenshot(`${directory}/webkit-${name}-${process.env.GTK_THEME ? "dark" : "light"}.png`);

@@ -11,7 +11,15 @@ import { Store } from "../../../bin/node/assets/store.js";
 import { totals } from "../../../bin/node/assets/unread/unread.js";
 
 const LABEL = "#general";
-const message = (seq, more = {}) => ({ id: String(100 + seq), conversation: LABEL, seq, author: "bob", time: new Date(Date.UTC(2026, 0, 31, 12, seq)).toISOString(), text: "text", ...more });
+const message = (seq, more = {}) => ({
+  id: String(100 + seq),
+  conversation: LABEL,
+  seq,
+  author: "bob",
+  time: new Date(Date.UTC(2026, 0, 31, 12, seq)).toISOString(),
+  text: "text",
+  ...more,
+});
 const reply = (seq, more = {}) => message(seq, { thread: 1, thread_only: true, thread_author: "cy", ...more });
 const frame = (sent) => ({ type: "message", cursor: sent.id, message: sent });
 const seqs = (store) => store.conversation(LABEL).messages.map(({ seq }) => seq);
@@ -19,7 +27,17 @@ const seqs = (store) => store.conversation(LABEL).messages.map(({ seq }) => seq)
 function storeWith(items, last_seq, more_before = false) {
   const store = new Store();
   store.me = { name: "ann", role: "member" };
-  store.setConversations([{ conversation: LABEL, unread: 3, unread_collapsed: 0, mentions: 1, mentions_collapsed: 0, read_upto: items.at(-1).seq, last: reply(last_seq) }]);
+  store.setConversations([
+    {
+      conversation: LABEL,
+      unread: 3,
+      unread_collapsed: 0,
+      mentions: 1,
+      mentions_collapsed: 0,
+      read_upto: items.at(-1).seq,
+      last: reply(last_seq),
+    },
+  ]);
   store.history(LABEL, { items, more_before, more_after: false, last_seq }, "fresh");
   return store;
 }
@@ -75,15 +93,20 @@ test("a reply that returns before its acknowledgement is shown once", () => {
   const own = frame(reply(5, { author: "ann", reply_to: "101" }));
   store.receive(own);
   store.receive(own);
-  assert.deepEqual(store.unsent(LABEL).map(({ request_id }) => request_id), ["b"]);
+  assert.deepEqual(
+    store.unsent(LABEL).map(({ request_id }) => request_id),
+    ["b"],
+  );
 });
 
 test("a reply that arrives while the followed threads load is counted once", async () => {
   const listed = { id: "101", conversation: LABEL, seq: 1, unread: 1, mentions: 0, read_upto: 4, last_seq: 5 };
-  const followed = new Followed(appWith(storeWith([message(1)], 4), async () => {
-    for (const sent of [reply(5), reply(6, { mentions: ["bob"] })]) followed.receive(frame(sent));
-    return { items: [listed], next: null };
-  }));
+  const followed = new Followed(
+    appWith(storeWith([message(1)], 4), async () => {
+      for (const sent of [reply(5), reply(6, { mentions: ["bob"] })]) followed.receive(frame(sent));
+      return { items: [listed], next: null };
+    }),
+  );
   followed.start();
   await followed.loaded;
   assert.equal(followed.get(LABEL, 1).unread, 2);
@@ -91,10 +114,17 @@ test("a reply that arrives while the followed threads load is counted once", asy
 
 test("only a reply that concerns the user reloads the followed threads", async () => {
   let requests = 0;
-  const followed = new Followed(appWith(storeWith([message(1)], 4), async () => ((requests += 1), { items: [], next: null })));
+  const followed = new Followed(
+    appWith(storeWith([message(1)], 4), async () => ((requests += 1), { items: [], next: null })),
+  );
   followed.start();
   await followed.loaded;
-  for (const [sent, expected] of [[reply(5), 1], [reply(6, { thread_author: "ann" }), 2], [reply(7, { mentions: ["ann"] }), 3], [reply(8, { thread_mentions: ["ann"] }), 4]]) {
+  for (const [sent, expected] of [
+    [reply(5), 1],
+    [reply(6, { thread_author: "ann" }), 2],
+    [reply(7, { mentions: ["ann"] }), 3],
+    [reply(8, { thread_mentions: ["ann"] }), 4],
+  ]) {
     followed.receive(frame(sent));
     await followed.loaded;
     assert.equal(requests, expected);
@@ -118,12 +148,22 @@ test("presence watches at most the limit, and subscribes again on a new socket",
 test("only the latest people who were not notified are listed", () => {
   const names = Array.from({ length: NOTES_MAX + 1 }, (_, index) => `user-${index}`);
   const notes = notesAfter([], { type: "sent", message: message(1), not_notified: names });
-  assert.deepEqual(notes.map(({ name }) => name), names.slice(1));
+  assert.deepEqual(
+    notes.map(({ name }) => name),
+    names.slice(1),
+  );
 });
 
 test("people are found by any word of their name, in any script", () => {
   const finds = (display_name, query) => matchesPerson({ name: "u1", display_name }, query);
-  for (const [name, query] of [["Zoë Müller", "mull"], ["Борис Петров", "пет"], ["李小龙", "小龙"], ["김민수", "민수"], ["Anne-Marie", "mar"], ["Ann", "u"]]) {
+  for (const [name, query] of [
+    ["Zoë Müller", "mull"],
+    ["Борис Петров", "пет"],
+    ["李小龙", "小龙"],
+    ["김민수", "민수"],
+    ["Anne-Marie", "mar"],
+    ["Ann", "u"],
+  ]) {
     assert.ok(finds(name, query), `${query} finds ${name}`);
   }
   assert.ok(!finds("Joanna", "ann"));

@@ -14,8 +14,14 @@ function detached() {
 
 test("detached drafts follow their channel to its new name", () => {
   const drafts = detached();
-  drafts.followRenames([{ id: "9", conversation: "#general" }, { id: "7", conversation: "#general-old" }]);
-  assert.deepEqual(["#general", "#general-old", "#general-old/3"].map((key) => drafts.get(key)), ["new", "old", "a reply"]);
+  drafts.followRenames([
+    { id: "9", conversation: "#general" },
+    { id: "7", conversation: "#general-old" },
+  ]);
+  assert.deepEqual(
+    ["#general", "#general-old", "#general-old/3"].map((key) => drafts.get(key)),
+    ["new", "old", "a reply"],
+  );
 });
 
 test("detached drafts are discarded if their channel is gone", () => {
@@ -26,7 +32,11 @@ test("detached drafts are discarded if their channel is gone", () => {
 
 test("another tab's change replaces neither what is being typed nor a text that is too long to be stored", () => {
   const items = new Map();
-  globalThis.localStorage = { getItem: (key) => items.get(key) ?? null, setItem: items.set.bind(items), removeItem: items.delete.bind(items) };
+  globalThis.localStorage = {
+    getItem: (key) => items.get(key) ?? null,
+    setItem: items.set.bind(items),
+    removeItem: items.delete.bind(items),
+  };
   const [one, other] = [new Drafts(), new Drafts()];
   for (const tab of [one, other]) tab.open("ann");
   one.set("#long", "x".repeat(600_000)).hurry();

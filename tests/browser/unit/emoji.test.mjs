@@ -20,12 +20,22 @@ beforeEach(() => {
 
 test("the set is complete, and spelled as nodes return it", () => {
   assert.ok([...EMOJI.values()].flat().length > 1_900);
-  for (const sign of ["\u{1f44d}", "\u2764\ufe0f", "\u{1f1f3}\u{1f1f5}", "\u{1f44d}\u{1f3ff}"]) assert.ok(emojiOf(sign), sign);
+  for (const sign of ["\u{1f44d}", "\u2764\ufe0f", "\u{1f1f3}\u{1f1f5}", "\u{1f44d}\u{1f3ff}"])
+    assert.ok(emojiOf(sign), sign);
   assert.equal(emojiOf("\u{1f3ff}"), undefined, "a skin tone by itself is not offered");
 });
 
 test("shortcodes, names and keywords find an emoji, the best match first", () => {
-  const best = { "+1": "👍", "-1": "👎", thumbs: "👍", "Thumbs Up": "👍", heart: "❤️", "t-rex": "🦖", germany: "🇩🇪", "🦀": "🦀" };
+  const best = {
+    "+1": "👍",
+    "-1": "👎",
+    thumbs: "👍",
+    "Thumbs Up": "👍",
+    heart: "❤️",
+    "t-rex": "🦖",
+    germany: "🇩🇪",
+    "🦀": "🦀",
+  };
   for (const [text, sign] of Object.entries(best)) assert.equal(signs(text)[0], sign, text);
   assert.ok(signs("thanks").includes("🙏"));
   for (const text of ["", "_", "qqq", "rakete"]) assert.deepEqual(signs(text), [], text);

@@ -3,7 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EPHEMERAL_MAX, EPHEMERAL_PER_PLACE_MAX, EphemeralMessages } from "../../../bin/node/assets/commands/ephemeral.js";
+import {
+  EPHEMERAL_MAX,
+  EPHEMERAL_PER_PLACE_MAX,
+  EphemeralMessages,
+} from "../../../bin/node/assets/commands/ephemeral.js";
 
 function received(...frames) {
   const messages = new EphemeralMessages();
@@ -27,7 +31,8 @@ test("the total is limited", () => {
 });
 
 test("messages follow a rename, and go when the user leaves or the channel is deleted", () => {
-  const after = (frame) => received(ephemeral("#ops", "hi"), { conversation: "#ops", ...frame }).all.map(({ conversation }) => conversation);
+  const after = (frame) =>
+    received(ephemeral("#ops", "hi"), { conversation: "#ops", ...frame }).all.map(({ conversation }) => conversation);
   assert.deepEqual(after({ type: "renamed", label: "#sre" }), ["#sre"]);
   assert.deepEqual(after({ type: "member", user: "ben", change: "left" }), ["#ops"]);
   assert.deepEqual(after({ type: "member", user: "ann", change: "left" }), []);

@@ -7,17 +7,34 @@ import { test } from "node:test";
 import { ambiguousTitles } from "../../../bin/node/assets/channels/channel_names.js";
 import { CACHED_CHANNELS_MAX, ChannelNotices } from "../../../bin/node/assets/channels/channel_notices.js";
 import { checkNewPassword } from "../../../bin/node/assets/sign_in/common_passwords.js";
-import { MessagePreviews, PREVIEWS_MAX, PREVIEWS_PER_MESSAGE_MAX } from "../../../bin/node/assets/messages/message_links.js";
+import {
+  MessagePreviews,
+  PREVIEWS_MAX,
+  PREVIEWS_PER_MESSAGE_MAX,
+} from "../../../bin/node/assets/messages/message_links.js";
 import { Nodes } from "../../../bin/node/assets/nodes.js";
 import { size } from "../../../bin/node/assets/text.js";
 import { noticeText } from "../../../bin/node/assets/channels/notice_line.js";
 import { LANGUAGES } from "../../../bin/node/assets/words.js";
 
 test("the most common passwords are refused", () => {
-  for (const password of ["password", "P@ssw0rd!", "12345678", "87654321", "qwerty123", "1q2w3e4r", "11111111", "abcd1234", "Summer2026!", "123123123", "annabel1"]) {
+  for (const password of [
+    "password",
+    "P@ssw0rd!",
+    "12345678",
+    "87654321",
+    "qwerty123",
+    "1q2w3e4r",
+    "11111111",
+    "abcd1234",
+    "Summer2026!",
+    "123123123",
+    "annabel1",
+  ]) {
     assert.throws(() => checkNewPassword(password, "annabel"), { code: "password_common" }, password);
   }
-  for (const password of ["correct horse battery", "my password is long", "пароль для чата", "8305719264", "k9$Tw2vQ"]) checkNewPassword(password);
+  for (const password of ["correct horse battery", "my password is long", "пароль для чата", "8305719264", "k9$Tw2vQ"])
+    checkNewPassword(password);
 });
 
 test("sizes have the figures of the nodes and chatctl", () => {
@@ -28,11 +45,19 @@ test("every rejection of the fold is translated", () => {
   const source = readFileSync(new URL("../../../chat/src/rejection/table.rs", import.meta.url), "utf8");
   const codes = [...source.matchAll(/^ {4}\w+: [A-Z]\w+, "([a-z_]+)"/gm)].map(([, code]) => code);
   assert.ok(codes.length > 100);
-  assert.deepEqual(codes.filter((code) => (LANGUAGES.get("de")[`error.${code}`] ?? "{said}") === "{said}"), []);
+  assert.deepEqual(
+    codes.filter((code) => (LANGUAGES.get("de")[`error.${code}`] ?? "{said}") === "{said}"),
+    [],
+  );
 });
 
 test("a title that could be taken for another channel's needs its name", () => {
-  const channels = [["#general", "general"], ["#a", "General"], ["#b", "g\u0435neral"], ["#c", "продажи"]];
+  const channels = [
+    ["#general", "general"],
+    ["#a", "General"],
+    ["#b", "g\u0435neral"],
+    ["#c", "продажи"],
+  ];
   assert.deepEqual([...ambiguousTitles(channels)], ["#a", "#b"]);
 });
 
@@ -49,8 +74,13 @@ test("the notices of a limited number of channels are cached", async () => {
 
 test("previews are limited, and only for this cluster's links", () => {
   let requests = 0;
-  const previews = new MessagePreviews({ nodes: new Nodes("https://chat.example", []), get: async () => (requests += 1), tell() {} });
-  const show = (host, ids) => previews.of({ text: "#/m/", rich: ids.map((id) => ({ type: "link", value: `https://${host}/#/m/${id}` })) });
+  const previews = new MessagePreviews({
+    nodes: new Nodes("https://chat.example", []),
+    get: async () => (requests += 1),
+    tell() {},
+  });
+  const show = (host, ids) =>
+    previews.of({ text: "#/m/", rich: ids.map((id) => ({ type: "link", value: `https://${host}/#/m/${id}` })) });
   show("other.example", [9]);
   show("chat.example", [1, 2, 3, 4]);
   assert.equal(requests, PREVIEWS_PER_MESSAGE_MAX);

@@ -12,12 +12,23 @@ import { Team } from "../../../bin/node/assets/team.js";
 const member = (name, more) => ({ name, role: "member", ...more });
 
 function appOf(role, more) {
-  const app = { people: new People(), store: { me: { name: "me", role } }, has_session: true, route: { label: "#a" }, screen: "main", tell() {}, ...more };
+  const app = {
+    people: new People(),
+    store: { me: { name: "me", role } },
+    has_session: true,
+    route: { label: "#a" },
+    screen: "main",
+    tell() {},
+    ...more,
+  };
   return Object.assign(app, { team: new Team(app), guests: new Guests(app) });
 }
 
 test("admins manage guests as they do members, and guests manage nothing", () => {
-  assert.deepEqual(["guest", "member", "admin"].map((role) => appOf("admin").team.mayHelp({ name: "other", role })), [true, true, false]);
+  assert.deepEqual(
+    ["guest", "member", "admin"].map((role) => appOf("admin").team.mayHelp({ name: "other", role })),
+    [true, true, false],
+  );
   const { team } = appOf("guest");
   assert.deepEqual([team.is_mine, team.mayRun({ private: false })], [false, false]);
 });
@@ -31,7 +42,10 @@ test("a change of members during a load causes one more, which hides who has lef
   await respond(member("ann"), member("ben", { display_name: "Ben B", status: "away" }));
   await respond(member("ann"));
   assert.equal(requests.length, 2);
-  assert.deepEqual(knownPeople(app, "").map(({ name }) => name), ["ann"]);
+  assert.deepEqual(
+    knownPeople(app, "").map(({ name }) => name),
+    ["ann"],
+  );
   assert.deepEqual([app.people.called("ben"), app.people.status("ben", 0)], ["Ben B", ""]);
 });
 
@@ -61,5 +75,6 @@ test("a session's end is explained by the end date only once that has come", () 
 test("links from mails are routes", () => {
   assert.deepEqual(routeOf("#unsubscribe=12.a-B_1").mail, { kind: "unsubscribe", token: "12.a-B_1" });
   assert.equal(routeOf("#confirm-email=x").mail.kind, "confirm-email");
-  for (const hash of ["#unsubscribe=", "#unsubscribe=../../logout", "#unsubscribe=..", "#unsubscribe=a?b"]) assert.equal(routeOf(hash).mail, undefined, hash);
+  for (const hash of ["#unsubscribe=", "#unsubscribe=../../logout", "#unsubscribe=..", "#unsubscribe=a?b"])
+    assert.equal(routeOf(hash).mail, undefined, hash);
 });

@@ -40,9 +40,17 @@ test("a slow stream after a burst is drawn at once again", ({ mock }) => {
 
 test("trimming keeps what is in sight, and what is in use within a limit", () => {
   const range = (length, center, ...inUse) => {
-    const conversation = { ...newConversation("#a"), messages: Array.from({ length }, (_, index) => ({ seq: index + 1 })) };
+    const conversation = {
+      ...newConversation("#a"),
+      messages: Array.from({ length }, (_, index) => ({ seq: index + 1 })),
+    };
     trimMessages(conversation, center, () => inUse);
-    return [conversation.more_before, conversation.messages[0].seq, conversation.messages.at(-1).seq, conversation.more_after];
+    return [
+      conversation.more_before,
+      conversation.messages[0].seq,
+      conversation.messages.at(-1).seq,
+      conversation.more_after,
+    ];
   };
   assert.deepEqual(range(MESSAGES_HELD_MAX), [false, 1, MESSAGES_HELD_MAX, false]);
   assert.deepEqual(range(MESSAGES_HELD_MAX + 1), [true, 52, 251, false]);
@@ -52,7 +60,11 @@ test("trimming keeps what is in sight, and what is in use within a limit", () =>
 
 test("a page of newer messages does not end the need to reload after missed events", () => {
   const store = new Store();
-  const page = (seq) => ({ items: [{ id: String(seq), conversation: "#a", seq, author: "ben", text: "hi" }], more_before: false, more_after: false });
+  const page = (seq) => ({
+    items: [{ id: String(seq), conversation: "#a", seq, author: "ben", text: "hi" }],
+    more_before: false,
+    more_after: false,
+  });
   store.history("#a", page(1), "fresh");
   store.missed();
   store.history("#a", page(2), "after", 1);
@@ -60,11 +72,23 @@ test("a page of newer messages does not end the need to reload after missed even
 });
 
 test("a joiner is hidden only where an emoji or a script needs it", () => {
-  for (const text of ["👩\u200d💻 developers", "🏳\ufe0f\u200d🌈", "👩🏽\u200d💻", "علی\u200cرضا", "نامه\u200cها.txt", "ශ්\u200dරී"]) assert.equal(visible(text), text);
-  for (const text of ["ad\u200dmin", "👩\u200dx", "\u200cرضا", "علی\u200c\u200cرضا"]) assert.match(visible(text), /U\+200[CD]/);
+  for (const text of [
+    "👩\u200d💻 developers",
+    "🏳\ufe0f\u200d🌈",
+    "👩🏽\u200d💻",
+    "علی\u200cرضا",
+    "نامه\u200cها.txt",
+    "ශ්\u200dරී",
+  ])
+    assert.equal(visible(text), text);
+  for (const text of ["ad\u200dmin", "👩\u200dx", "\u200cرضا", "علی\u200c\u200cرضا"])
+    assert.match(visible(text), /U\+200[CD]/);
 });
 
 test("a summary separates lines, and an error has no backticks", () => {
   assert.equal(inLine({ text: "See the PR\n\nPricing page" }), "See the PR · Pricing page");
-  assert.doesNotMatch(searchError({ code: "search_malformed", message: "`has:foo` is unknown", hint: "use `has:file`" }), /`/);
+  assert.doesNotMatch(
+    searchError({ code: "search_malformed", message: "`has:foo` is unknown", hint: "use `has:file`" }),
+    /`/,
+  );
 });

@@ -7,7 +7,15 @@ import { runInNewContext } from "node:vm";
 
 import { CHANGES_MAX, MessageCache } from "../../../bin/node/assets/messages/message_cache.js";
 
-const message = (seq, more) => ({ id: String(100 + seq), conversation: "#a", seq, author: "bob", time: `2026-01-31T12:00:0${seq}Z`, text: "text", ...more });
+const message = (seq, more) => ({
+  id: String(100 + seq),
+  conversation: "#a",
+  seq,
+  author: "bob",
+  time: `2026-01-31T12:00:0${seq}Z`,
+  text: "text",
+  ...more,
+});
 const reaction = (user) => ({ type: "reaction", conversation: "#a", seq: 1, user, emoji: "x", given: true });
 
 /** Starts a request, and returns the function that ends it with a page. */
@@ -39,15 +47,26 @@ test("all pages share one copy, which every kind of frame changes", async () => 
 test("a response that frames have overtaken undoes none of them, and repeats none", async () => {
   const cache = new MessageCache();
   const [older, newer] = [request(cache), request(cache)];
-  for (const frame of [reaction("cy"), { type: "message", message: message(3, { thread: 1 }) }, { type: "deleted", message: message(2, { deleted: true, text: null }) }]) cache.receive(frame, "ann");
-  for (const [respond, root] of [[older, message(1)], [newer, message(1, { reactions: { x: ["cy"] }, replies: 1, last_reply_seq: 3 })]]) {
+  for (const frame of [
+    reaction("cy"),
+    { type: "message", message: message(3, { thread: 1 }) },
+    { type: "deleted", message: message(2, { deleted: true, text: null }) },
+  ])
+    cache.receive(frame, "ann");
+  for (const [respond, root] of [
+    [older, message(1)],
+    [newer, message(1, { reactions: { x: ["cy"] }, replies: 1, last_reply_seq: 3 })],
+  ]) {
     const [{ reactions, replies }, { text }] = await respond(root, message(2));
     assert.deepEqual([reactions, replies, text], [{ x: ["cy"] }, 1, null]);
   }
 });
 
 test("a response that too many changes have overtaken is outdated", async () => {
-  for (const [count, generation] of [[CHANGES_MAX, 0], [CHANGES_MAX + 1, 1]]) {
+  for (const [count, generation] of [
+    [CHANGES_MAX, 0],
+    [CHANGES_MAX + 1, 1],
+  ]) {
     const cache = new MessageCache();
     const respond = request(cache);
     for (let number = 0; number < count; number += 1) cache.receive(reaction("cy"), "ann");

@@ -10,7 +10,10 @@ import { notifyReason } from "../../../bin/node/assets/notifications/notify_rule
 
 const VALUES = ["all", "mentions", "none", "invalid", "unset"];
 
-const linesOf = (name) => readFileSync(new URL(`../../../chat/testdata/${name}`, import.meta.url), "utf8").trimEnd().split("\n");
+const linesOf = (name) =>
+  readFileSync(new URL(`../../../chat/testdata/${name}`, import.meta.url), "utf8")
+    .trimEnd()
+    .split("\n");
 
 test("every combination of facts and preferences is decided as on the node", () => {
   const [head, ...expected] = linesOf("notifications.txt");
@@ -22,10 +25,20 @@ test("every combination of facts and preferences is decided as on the node", () 
       if (reason) lines.push(`${[level, ...given].join(" ")}: ${reason}`);
     }
   }
-  for (const [kind, label] of [["channel", "#ops"], ["direct", "@ben"]]) {
+  for (const [kind, label] of [
+    ["channel", "#ops"],
+    ["direct", "@ben"],
+  ]) {
     for (const [own, fallback] of VALUES.flatMap((own) => VALUES.map((it) => [own, it]))) {
-      const items = new Map([["notify:1", own], ["notify", fallback]].filter(([, value]) => value !== "unset"));
-      lines.push(`${kind} own=${own} default=${fallback}: ${Object.assign(new Kept({}), { items }).notifies({ id: "1", label, people: [] })}`);
+      const items = new Map(
+        [
+          ["notify:1", own],
+          ["notify", fallback],
+        ].filter(([, value]) => value !== "unset"),
+      );
+      lines.push(
+        `${kind} own=${own} default=${fallback}: ${Object.assign(new Kept({}), { items }).notifies({ id: "1", label, people: [] })}`,
+      );
     }
   }
   assert.deepEqual(lines, expected);

@@ -8,12 +8,17 @@ import { removeFromJournal, writeJournal } from "../../../bin/node/assets/outbox
 import { fingerprint, fromRecord, merge } from "../../../bin/node/assets/outbox/merge.js";
 import { Store } from "../../../bin/node/assets/store.js";
 
-const message = (key, more) => fromRecord({ key, request_id: key, to: "#ops", state: "pending", files: [], position: 0, ...more });
+const message = (key, more) =>
+  fromRecord({ key, request_id: key, to: "#ops", state: "pending", files: [], position: 0, ...more });
 const baseOf = (...messages) => new Map(messages.map((it) => [it.key, fingerprint(it)]));
 const keys = (messages) => messages.map(({ key }) => key);
 
 test("new messages follow the stored ones of other tabs", () => {
-  const { messages, changed } = merge([message("own")], [message("a", { position: 7 }), message("b", { position: 3 })], new Map());
+  const { messages, changed } = merge(
+    [message("own")],
+    [message("a", { position: 7 }), message("b", { position: 3 })],
+    new Map(),
+  );
   assert.deepEqual([keys(messages), keys(changed), changed[0].position], [["b", "a", "own"], ["own"], 8]);
 });
 
@@ -26,7 +31,10 @@ test("a removal in either tab wins over a change in the other", () => {
 test("if two tabs retry a message under new ids, both use the one that was stored first", () => {
   const [base, own] = [baseOf(message("a")), message("a", { request_id: "second" })];
   assert.deepEqual(merge([own], [message("a")], base).changed, [own]);
-  assert.deepEqual([merge([own], [message("a", { request_id: "first" })], base).changed, own.request_id], [[], "first"]);
+  assert.deepEqual(
+    [merge([own], [message("a", { request_id: "first" })], base).changed, own.request_id],
+    [[], "first"],
+  );
 });
 
 test("a message waits for a predecessor that it does not name, or that is not ready", () => {
@@ -39,7 +47,15 @@ test("a message waits for a predecessor that it does not name, or that is not re
 test("a full outbox refuses a message", () => {
   globalThis.addEventListener = () => {};
   const toasts = [];
-  const outbox = new Outbox({ store: new Store(), ids: { next: () => crypto.randomUUID() }, clock: Date, pulse: {}, snapshots: { shown: null }, channels: new Map(), toast: (text) => toasts.push(text) });
+  const outbox = new Outbox({
+    store: new Store(),
+    ids: { next: () => crypto.randomUUID() },
+    clock: Date,
+    pulse: {},
+    snapshots: { shown: null },
+    channels: new Map(),
+    toast: (text) => toasts.push(text),
+  });
   outbox.tabs.close();
   const added = Array.from({ length: OUTBOX_MAX + 1 }, () => outbox.add({ to: "#ops", text: "hello" }));
   assert.deepEqual([added.indexOf(false), toasts.length], [OUTBOX_MAX, 1]);
@@ -48,7 +64,11 @@ test("a full outbox refuses a message", () => {
 test("a failed message is not taken for another with the same text", () => {
   const store = Object.assign(new Store(), { me: { name: "ann" } });
   const failed = { text: "ok", state: "failed", above: 0 };
-  store.outbox = [message("a", { ...failed, uploads: ["file"] }), message("b", { ...failed, reply_to: "7" }), message("c", { ...failed, state: "pending" })];
+  store.outbox = [
+    message("a", { ...failed, uploads: ["file"] }),
+    message("b", { ...failed, reply_to: "7" }),
+    message("c", { ...failed, state: "pending" }),
+  ];
   store.history("#ops", { items: [{ id: "9", conversation: "#ops", seq: 1, author: "ann", text: "ok" }] }, "fresh");
   assert.deepEqual(keys(store.unsent("#ops")), ["a", "b"]);
   store.failed("c", { code: "request_id_expired" }, false);
@@ -60,8 +80,16 @@ test("a message from the journal does not return if another tab has sent it whil
   const stored = [];
   const store = { index: () => ({ getAll: () => answer({ result: [] }) }), put: (record) => stored.push(record) };
   const transaction = () => Object.defineProperty({ objectStore: () => store }, "oncomplete", { set: setImmediate });
-  const journal = { getItem: (key) => journal[key], setItem: (key, value) => (journal[key] = value), removeItem: (key) => delete journal[key] };
-  Object.assign(globalThis, { addEventListener() {}, localStorage: journal, indexedDB: { open: () => answer({ result: { transaction } }) } });
+  const journal = {
+    getItem: (key) => journal[key],
+    setItem: (key, value) => (journal[key] = value),
+    removeItem: (key) => delete journal[key],
+  };
+  Object.assign(globalThis, {
+    addEventListener() {},
+    localStorage: journal,
+    indexedDB: { open: () => answer({ result: { transaction } }) },
+  });
   const outbox = Object.assign(new Outbox({ store: new Store(), api: { session: 1 } }), { owner: "ann" });
   t.after(() => outbox.tabs.close());
   for (const key of ["sent", "unsent"]) writeJournal(message(key, { owner: "ann", uploads: ["file"] }));

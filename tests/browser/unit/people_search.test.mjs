@@ -29,11 +29,14 @@ test("a job title is found, but never displaces a name in a large team", async (
   const get = async (/** @type {string} */ path) => {
     const { q, limit, names_only } = Object.fromEntries(new URLSearchParams(path.split("?")[1]));
     requests++;
-    return { items: team.filter((it) => matchesPerson(names_only ? { ...it, job_title: "" } : it, q)).slice(0, Number(limit)) };
+    return {
+      items: team.filter((it) => matchesPerson(names_only ? { ...it, job_title: "" } : it, q)).slice(0, Number(limit)),
+    };
   };
   /** @type {any} */
   const app = { people: new People(), has_session: true, get };
-  const found = async (/** @type {string} */ query, limit = 2) => (await findPeople(app, query, limit)).map(({ name }) => name);
+  const found = async (/** @type {string} */ query, limit = 2) =>
+    (await findPeople(app, query, limit)).map(({ name }) => name);
   assert.deepEqual([await found("des"), requests], [["zoe", "ann"], 2]);
   assert.deepEqual([await found("designer", 3), requests], [["ann", "bob"], 3]);
   assert.deepEqual(await found("designer ann"), ["ann"]);

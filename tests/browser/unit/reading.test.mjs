@@ -12,15 +12,26 @@ const page = (...seqs) => ({ items: messages(...seqs), more_before: false, more_
 const seqs = (thread) => thread.messages.map(({ seq }) => seq);
 
 test("scrolling sees the rows in between, and a jump does not", () => {
-  const [before, far] = [{ from: 1, to: 9 }, { from: 50, to: 59 }];
+  const [before, far] = [
+    { from: 1, to: 9 },
+    { from: 50, to: 59 },
+  ];
   assert.deepEqual(seenAfter(before, far, true), { from: 1, to: 59 });
   assert.deepEqual(seenAfter(before, far, false), far);
   assert.deepEqual(seenAfter(before, { from: 5, to: 12 }, false), { from: 1, to: 12 });
 });
 
 test("only an unread message with a row holds the marker", () => {
-  const holds = (more, seq) => hasUnreadBefore({ messages: messages(20, 30), read_upto: 10, unread: 2, more_before: true, more_after: false, ...more }, seq, (it) => it.seq > 10);
-  assert.deepEqual([holds({}, 20), holds({}, 30), holds({ unread: 3 }, 20), holds({ more_after: true }, 20)], [false, true, true, true]);
+  const holds = (more, seq) =>
+    hasUnreadBefore(
+      { messages: messages(20, 30), read_upto: 10, unread: 2, more_before: true, more_after: false, ...more },
+      seq,
+      (it) => it.seq > 10,
+    );
+  assert.deepEqual(
+    [holds({}, 20), holds({}, 30), holds({ unread: 3 }, 20), holds({ more_after: true }, 20)],
+    [false, true, true, true],
+  );
   assert.equal(holds({ messages: messages(5, 20), more_after: true, unread: 9 }, 20), false);
 });
 

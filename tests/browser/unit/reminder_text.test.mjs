@@ -46,9 +46,27 @@ test("a time is local, at either end of the text", () => {
 
 test("an unclear time is not guessed", () => {
   for (const typed of [
-    "tea", "in 2 months tea", "tomorrow at 5 tea", "at 25:00 tea", "at 3:30 tea", "tea tonight", "tea next Friday at 3pm", "tea at 3pm EST", "tea on 3/4 at 3pm",
-    "tea on February 30", "today at 8am tea", "in 1 hour 30 tea", "tea at midnight", "weekly report tomorrow", "finish the slides for Friday", "tea every other day at 3pm",
-    "tomorrow at 3pm", "in 10m tea at 3pm", "tea Monday, April 6", "tea at 13pm", "tea every week at 3pm",
+    "tea",
+    "in 2 months tea",
+    "tomorrow at 5 tea",
+    "at 25:00 tea",
+    "at 3:30 tea",
+    "tea tonight",
+    "tea next Friday at 3pm",
+    "tea at 3pm EST",
+    "tea on 3/4 at 3pm",
+    "tea on February 30",
+    "today at 8am tea",
+    "in 1 hour 30 tea",
+    "tea at midnight",
+    "weekly report tomorrow",
+    "finish the slides for Friday",
+    "tea every other day at 3pm",
+    "tomorrow at 3pm",
+    "in 10m tea at 3pm",
+    "tea Monday, April 6",
+    "tea at 13pm",
+    "tea every week at 3pm",
   ]) {
     assert.equal(read(typed).at, null, typed);
   }
@@ -57,26 +75,76 @@ test("an unclear time is not guessed", () => {
 });
 
 test("a reminder for somebody else is refused", () => {
-  for (const typed of ["@bob send the report in 10m", "#ops deploy at 3pm", "＠bob tea in 1h", "bob to call in 1h"]) assert.throws(() => read(typed), { code: "remind_others" }, typed);
+  for (const typed of ["@bob send the report in 10m", "#ops deploy at 3pm", "＠bob tea in 1h", "bob to call in 1h"])
+    assert.throws(() => read(typed), { code: "remind_others" }, typed);
 });
 
 test("every combination of a day and a time of day is read exactly or asked about", () => {
   // From a Wednesday morning. A null stands for a part that has no single meaning, or one that is not supported.
   const now = new Date("2027-06-02T07:00");
   const days = {
-    today: "06-02", heute: "06-02", tomorrow: "06-03", "the day after tomorrow": "06-04", übermorgen: "06-04", Fri: "06-04", "on Monday": "06-07", "am Dienstag": "06-08",
-    "in 2 weeks": "06-16", "in 3 Tagen": "06-05", "on 2027-07-09": "07-09", "on July 9th": "07-09", "on the 9th of July": "07-09", "am 9. Juli 2027": "07-09", "Friday, July 9": "07-09",
-    "next Friday": null, "next week": null, "in 2 months": null, "in two days": null, "on 7/9": null, "on the 9th": null, "this weekend": null, "nächsten Montag": null, "in July": null,
-    "a week from Friday": null, "the day before Friday": null, "every other Friday": null, "end of the month": null, "in a fortnight": null, "Mo": null,
+    today: "06-02",
+    heute: "06-02",
+    tomorrow: "06-03",
+    "the day after tomorrow": "06-04",
+    übermorgen: "06-04",
+    Fri: "06-04",
+    "on Monday": "06-07",
+    "am Dienstag": "06-08",
+    "in 2 weeks": "06-16",
+    "in 3 Tagen": "06-05",
+    "on 2027-07-09": "07-09",
+    "on July 9th": "07-09",
+    "on the 9th of July": "07-09",
+    "am 9. Juli 2027": "07-09",
+    "Friday, July 9": "07-09",
+    "next Friday": null,
+    "next week": null,
+    "in 2 months": null,
+    "in two days": null,
+    "on 7/9": null,
+    "on the 9th": null,
+    "this weekend": null,
+    "nächsten Montag": null,
+    "in July": null,
+    "a week from Friday": null,
+    "the day before Friday": null,
+    "every other Friday": null,
+    "end of the month": null,
+    "in a fortnight": null,
+    "Mo": null,
   };
   const clocks = {
-    "at 3pm": "15:00", "3 PM": "15:00", "at 3:30 p.m.": "15:30", "at 12pm": "12:00", "at noon": "12:00", "15:45": "15:45", "um 15 Uhr": "15:00", "at 9.15am": "09:15", "at 8 in the evening": "20:00",
-    "at 3": null, "at 3pm PT": null, "at 15:00 UTC+2": null, "at half past 3": null, "um halb 4": null, "at 1530": null, "at 3 o'clock": null, "around 3pm": null, "from 3pm to 4pm": null, "at 15:00:30": null, "at three": null,
+    "at 3pm": "15:00",
+    "3 PM": "15:00",
+    "at 3:30 p.m.": "15:30",
+    "at 12pm": "12:00",
+    "at noon": "12:00",
+    "15:45": "15:45",
+    "um 15 Uhr": "15:00",
+    "at 9.15am": "09:15",
+    "at 8 in the evening": "20:00",
+    "at 3": null,
+    "at 3pm PT": null,
+    "at 15:00 UTC+2": null,
+    "at half past 3": null,
+    "um halb 4": null,
+    "at 1530": null,
+    "at 3 o'clock": null,
+    "around 3pm": null,
+    "from 3pm to 4pm": null,
+    "at 15:00:30": null,
+    "at three": null,
   };
   const wrong = [];
   for (const [day, date] of Object.entries(days)) {
     for (const [clock, time] of Object.entries(clocks)) {
-      for (const typed of [`${day} ${clock} water the plants`, `to water the plants ${day} ${clock}`, `water the plants ${clock} ${day}`, `${day} water the plants ${clock}`]) {
+      for (const typed of [
+        `${day} ${clock} water the plants`,
+        `to water the plants ${day} ${clock}`,
+        `water the plants ${clock} ${day}`,
+        `${day} water the plants ${clock}`,
+      ]) {
         const { text, at } = read(typed, now);
         const expected = date && time ? new Date(`2027-${date}T${time}`) : null;
         if (Number(at) !== Number(expected) || (at && text !== "water the plants")) wrong.push(typed);

@@ -11,7 +11,11 @@ const paragraph = (...children) => ({ type: "paragraph", children });
 
 test("a summary has no markup, or names the attachments", () => {
   const bold = { type: "bold", children: [markup("**"), text("Look:"), markup("**")] };
-  const rich = [paragraph(bold), markup("\n"), paragraph(text("a\n\nb "), { type: "emoji", text: ":tada:", value: "🎉" })];
+  const rich = [
+    paragraph(bold),
+    markup("\n"),
+    paragraph(text("a\n\nb "), { type: "emoji", text: ":tada:", value: "🎉" }),
+  ];
   assert.equal(inLine({ text: "unused", rich }), "Look: a · b 🎉");
   assert.equal(inLine({ text: "w".repeat(16_384) }).length, 200);
   assert.equal(inLine({ text: "", files: [{ name: "a.png" }, { name: "b.pdf" }] }), "a.png, b.pdf");
@@ -28,5 +32,6 @@ test("one to three emoji alone are large", () => {
 test("only requests for messages ask for the tree", () => {
   assert.equal(withRichFormat("/v1/direct/ann/messages?limit=50"), "/v1/direct/ann/messages?limit=50&format=rich");
   assert.equal(withRichFormat("/v1/messages/7"), "/v1/messages/7?format=rich");
-  for (const path of ["/v1/messages/7/highlights", "/v1/channels/messages", "/v1/me"]) assert.equal(withRichFormat(path), path);
+  for (const path of ["/v1/messages/7/highlights", "/v1/channels/messages", "/v1/me"])
+    assert.equal(withRichFormat(path), path);
 });

@@ -30,7 +30,15 @@ function start({ mock }) {
   app.kept = new Kept(app);
   const ringing = new Ringing(app);
   let lastId = 0;
-  const message = (more) => ({ id: String((lastId += 1)), conversation: "@ben", seq: lastId, author: "ben", time: new Date().toISOString(), rich: [{ type: "paragraph", children: [{ type: "link", text: ROOM, value: ROOM }] }], ...more });
+  const message = (more) => ({
+    id: String((lastId += 1)),
+    conversation: "@ben",
+    seq: lastId,
+    author: "ben",
+    time: new Date().toISOString(),
+    rich: [{ type: "paragraph", children: [{ type: "link", text: ROOM, value: ROOM }] }],
+    ...more,
+  });
   const rings = async (call) => ringing.mayRing(call) && ringing.ring(call);
   return { app, ringing, listeners, message, rings };
 }
@@ -38,7 +46,16 @@ function start({ mock }) {
 test("only a person's new message in a DM or group DM rings", async (context) => {
   const { app, message, rings } = start(context);
   const labelled = [{ type: "link", value: ROOM, children: [{ type: "text", text: "minutes" }] }];
-  const others = [{ bot: true }, { imported: true }, { edited: true }, { thread_only: true }, { deleted: true }, { author: "ann" }, { conversation: "#ops", mentions: ["ann"] }, { rich: labelled }];
+  const others = [
+    { bot: true },
+    { imported: true },
+    { edited: true },
+    { thread_only: true },
+    { deleted: true },
+    { author: "ann" },
+    { conversation: "#ops", mentions: ["ann"] },
+    { rich: labelled },
+  ];
   for (const more of others) assert.equal(await rings(message(more)), false, JSON.stringify(more));
   app.store.conversation("@ben").read_upto = 99;
   assert.ok(await rings(message()), "an open conversation has marked it as read");
@@ -85,7 +102,10 @@ test("a caller rings three times in ten minutes, and the memory of calls is limi
 
 test("@here notifies only a user who is online, unless they are also named", (context) => {
   const { app, message } = start(context);
-  const reasons = () => [["all"], ["all", "ann"]].map((mentions) => notifyReason(factsOf(app, message({ conversation: "#ops", mentions, groups: ["here"] }))));
+  const reasons = () =>
+    [["all"], ["all", "ann"]].map((mentions) =>
+      notifyReason(factsOf(app, message({ conversation: "#ops", mentions, groups: ["here"] }))),
+    );
   assert.deepEqual(reasons(), ["mention", "mention"]);
   app.attention.isIdle = true;
   assert.deepEqual(reasons(), [null, "mention"]);

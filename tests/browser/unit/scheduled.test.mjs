@@ -17,13 +17,24 @@ test("a time that a clock change skips is refused", () => {
 });
 
 test("the next clock change is found to the minute", () => {
-  assert.deepEqual(nextClockChange(now.getTime()), { key: "clock-change:60", value: `${Date.parse("2027-03-28T01:00Z") / 1000} 120` });
-  assert.deepEqual(nextClockChange(Date.parse("2027-03-28T01:00Z")), { key: "clock-change:120", value: `${Date.parse("2027-10-31T01:00Z") / 1000} 60` });
+  assert.deepEqual(nextClockChange(now.getTime()), {
+    key: "clock-change:60",
+    value: `${Date.parse("2027-03-28T01:00Z") / 1000} 120`,
+  });
+  assert.deepEqual(nextClockChange(Date.parse("2027-03-28T01:00Z")), {
+    key: "clock-change:120",
+    value: `${Date.parse("2027-10-31T01:00Z") / 1000} 60`,
+  });
 });
 
 test("a weekday's quiet hours replace the usual ones", () => {
   const isQuiet = (items) => Object.assign(new Kept({}), { items: new Map(Object.entries(items)) }).isResting(now);
-  assert.deepEqual([{ "quiet:sat": "00:00-24:00" }, { "quiet:sun": "00:00-24:00" }, { quiet: "11:00-13:00", "quiet:sat": "off" }].map(isQuiet), [true, false, false]);
+  assert.deepEqual(
+    [{ "quiet:sat": "00:00-24:00" }, { "quiet:sun": "00:00-24:00" }, { quiet: "11:00-13:00", "quiet:sat": "off" }].map(
+      isQuiet,
+    ),
+    [true, false, false],
+  );
 });
 
 test("only a retry after an unknown outcome reuses the request id", async () => {

@@ -3,7 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { HITS_MAX, INVALIDATIONS_MAX, POLL_MS, REFRESH_MS, SearchResults } from "../../../bin/node/assets/search/search_results.js";
+import {
+  HITS_MAX,
+  INVALIDATIONS_MAX,
+  POLL_MS,
+  REFRESH_MS,
+  SearchResults,
+} from "../../../bin/node/assets/search/search_results.js";
 
 const settled = () => new Promise(setImmediate);
 const hit = (seq, conversation = "#joined", author = "bob") => ({ id: String(seq), seq, conversation, author });
@@ -68,7 +74,11 @@ test("past the limit of invalidations, the response is discarded and the search 
 test("hits in channels without frames are polled, and survive an outage but not a refusal", async (context) => {
   const { node, seqs, after } = search(context, [hit(2, "#other"), hit(1, "#other")]);
   await settled();
-  for (const [error, left] of [[{ status: 503 }, [2, 1]], [null, [1]], [{ status: 404 }, []]]) {
+  for (const [error, left] of [
+    [{ status: 503 }, [2, 1]],
+    [null, [1]],
+    [{ status: 404 }, []],
+  ]) {
     Object.assign(node, { error, messages: [hit(1, "#other")] });
     await after(POLL_MS);
     assert.deepEqual(seqs(), left);
@@ -89,7 +99,10 @@ test("missed frames cause one refresh, and a closed search causes none", async (
 });
 
 test("paging ends at the limit, and a refresh keeps all pages", async (context) => {
-  const { node, results, after } = search(context, Array.from({ length: 300 }, (_, at) => hit(300 - at)));
+  const { node, results, after } = search(
+    context,
+    Array.from({ length: 300 }, (_, at) => hit(300 - at)),
+  );
   await settled();
   for (let page = 0; page < 20; page += 1) await results.loadMore();
   assert.deepEqual([new Set(results.hits).size, results.hasMore], [HITS_MAX, false]);

@@ -9,7 +9,16 @@ import { SlashCommands, parseInvocation } from "../../../bin/node/assets/command
 test("a command's name ends at whitespace or at the end of the text", () => {
   assert.deepEqual(parseInvocation("/deploy"), { name: "deploy", text: "" });
   assert.deepEqual(parseInvocation("/Deploy  web\nnow "), { name: "deploy", text: "web\nnow" });
-  for (const text of ["/etc/hosts is wrong", "/deploy, please", " /deploy", "a\n/deploy", "/", "//", "/..", "/ deploy"]) {
+  for (const text of [
+    "/etc/hosts is wrong",
+    "/deploy, please",
+    " /deploy",
+    "a\n/deploy",
+    "/",
+    "//",
+    "/..",
+    "/ deploy",
+  ]) {
     assert.equal(parseInvocation(text), null, text);
   }
 });

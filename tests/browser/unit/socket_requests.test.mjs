@@ -9,7 +9,8 @@ import { FRAME_CHARS_MAX, SocketRequests } from "../../../bin/node/assets/connec
 function socket() {
   const frames = [];
   const requests = new SocketRequests((frame) => frames.push(frame));
-  const get = (path, signal = new AbortController().signal) => requests.fetch({ method: "GET", path, headers: {} }, signal);
+  const get = (path, signal = new AbortController().signal) =>
+    requests.fetch({ method: "GET", path, headers: {} }, signal);
   return { frames, requests, get };
 }
 
@@ -18,9 +19,18 @@ test("responses reach their requests in any order", async () => {
   const [first, second] = [get("/a"), get("/b")];
   assert.equal(requests.receive({ type: "message", id: frames[0].id }), false);
   requests.receive({ type: "response", id: frames[1].id, status: 204, headers: {}, body: null });
-  requests.receive({ type: "response", id: frames[0].id, status: 429, headers: { "retry-after": "2" }, body: { error: {} } });
+  requests.receive({
+    type: "response",
+    id: frames[0].id,
+    status: 429,
+    headers: { "retry-after": "2" },
+    body: { error: {} },
+  });
   const response = await first;
-  assert.deepEqual([response.status, response.headers.get("Retry-After"), await response.json()], [429, "2", { error: {} }]);
+  assert.deepEqual(
+    [response.status, response.headers.get("Retry-After"), await response.json()],
+    [429, "2", { error: {} }],
+  );
   assert.equal((await second).status, 204);
 });
 
@@ -39,7 +49,10 @@ test("a frame above the size limit is not sent", async () => {
   const longest = "a".repeat(FRAME_CHARS_MAX - JSON.stringify(frames[0]).length);
   void get(longest);
   assert.equal(await get(`${longest}a`), null);
-  assert.deepEqual(frames.map(({ path }) => path), ["", longest]);
+  assert.deepEqual(
+    frames.map(({ path }) => path),
+    ["", longest],
+  );
 });
 
 test("an aborted request is rejected and its late response ignored", async () => {

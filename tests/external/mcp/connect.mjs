@@ -1,8 +1,9 @@
 // Connects the official TypeScript client to a node's `/mcp`. Browser scenarios can import it too.
 
-const load = (name) => import(`@modelcontextprotocol/sdk/client/${name}.js`).catch((cause) => {
-  throw new Error("the MCP client is missing. To fix: npm ci --prefix tests/external/mcp", { cause });
-});
+const load = (name) =>
+  import(`@modelcontextprotocol/sdk/client/${name}.js`).catch((cause) => {
+    throw new Error("the MCP client is missing. To fix: npm ci --prefix tests/external/mcp", { cause });
+  });
 const { Client } = await load("index");
 const { StreamableHTTPClientTransport } = await load("streamableHttp");
 

@@ -17,8 +17,15 @@ const SEEN = 'holdfast-reset-seen';
 
 /** @param {HTMLElement} list @param {Reset[]} resets */
 export function showResets(list, resets) {
-  const text = (/** @type {Reset} */ reset) => t(`reset.${reset.kind}`, { name: reset.by ?? '', time: time(reset.time) });
-  reconcile(list, resets, (reset) => reset.time, () => h('p'), (line, reset) => say(line, text(reset)));
+  const text = (/** @type {Reset} */ reset) =>
+    t(`reset.${reset.kind}`, { name: reset.by ?? '', time: time(reset.time) });
+  reconcile(
+    list,
+    resets,
+    (reset) => reset.time,
+    () => h('p'),
+    (line, reset) => say(line, text(reset)),
+  );
 }
 
 export class AccountNotices {
@@ -30,11 +37,22 @@ export class AccountNotices {
     /** Those that this browser has not shown, newest first. @type {Reset[]} */
     this.unseen = [];
     this.lines = h('div', { class: 'reset-lines' });
-    this.resets = h('div', { class: 'account-notice warning', role: 'alert', 'data-testid': 'reset-notice', hidden: true }, h('div', {}, this.lines, h('p', {}, t('reset.advice'))), button('reset-seen', t('reset.seen'), () => this.dismiss()));
+    this.resets = h(
+      'div',
+      { class: 'account-notice warning', role: 'alert', 'data-testid': 'reset-notice', hidden: true },
+      h('div', {}, this.lines, h('p', {}, t('reset.advice'))),
+      button('reset-seen', t('reset.seen'), () => this.dismiss()),
+    );
     const add = button('address-accept', t('email.add'), () => setAddress(app));
     add.className = 'primary';
     const decline = button('address-decline', t('notice.no'), () => app.kept.set(DECLINED, '1'));
-    this.address = h('div', { class: 'account-notice', 'data-testid': 'address-offer', hidden: true }, h('p', {}, t('email.offer')), add, decline);
+    this.address = h(
+      'div',
+      { class: 'account-notice', 'data-testid': 'address-offer', hidden: true },
+      h('p', {}, t('email.offer')),
+      add,
+      decline,
+    );
     this.hasAskedForAddress = false;
   }
 

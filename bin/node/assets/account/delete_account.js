@@ -16,14 +16,26 @@ export async function openDeleteAccount(app) {
     restore: (values) => (erase.checked = values.erase),
   });
   const content = [
-    h('p', { 'data-testid': 'delete-unread' }, unread === 0 ? t('account.delete.read') : t('account.delete.unread', { n: unread })),
+    h(
+      'p',
+      { 'data-testid': 'delete-unread' },
+      unread === 0 ? t('account.delete.read') : t('account.delete.unread', { n: unread }),
+    ),
     h('p', {}, t('account.delete.what')),
     h('p', {}, t('account.delete.stays')),
     h('label', { class: 'check' }, erase, h('span', {}, t('account.delete.erase'))),
     reauthentication.element,
   ];
-  const form = { name: 'delete', testid: 'delete-account-dialog', title: t('account.delete.title'), action: t('account.delete.act'), isDangerous: true };
-  const closed = askInDialog(app, { ...form, content, reauthentication }, () => app.deleteAccount(reauthentication.password, erase.checked));
+  const form = {
+    name: 'delete',
+    testid: 'delete-account-dialog',
+    title: t('account.delete.title'),
+    action: t('account.delete.act'),
+    isDangerous: true,
+  };
+  const closed = askInDialog(app, { ...form, content, reauthentication }, () =>
+    app.deleteAccount(reauthentication.password, erase.checked),
+  );
   reauthentication.input.focus();
   await closed;
 }

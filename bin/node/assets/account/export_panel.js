@@ -16,8 +16,20 @@ export class ExportPanel {
     this.running = null;
     this.status = h('p', { class: 'done', role: 'status', 'data-testid': 'export-status' });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'export-error' });
-    this.button = h('button', { type: 'button', 'data-testid': 'export', onclick: () => (this.running ? this.cancel() : this.start()) });
-    this.element = h('div', { class: 'panel export-panel' }, h('h2', {}, t('export.title')), h('p', { class: 'muted' }, t('export.text')), this.status, this.error, this.button);
+    this.button = h('button', {
+      type: 'button',
+      'data-testid': 'export',
+      onclick: () => (this.running ? this.cancel() : this.start()),
+    });
+    this.element = h(
+      'div',
+      { class: 'panel export-panel' },
+      h('h2', {}, t('export.title')),
+      h('p', { class: 'muted' }, t('export.text')),
+      this.status,
+      this.error,
+      this.button,
+    );
   }
 
   update() {
@@ -38,7 +50,12 @@ export class ExportPanel {
     this.update();
     try {
       // The request needs a bearer token, so it cannot be a link. It is not retried: that would start it over.
-      const zip = await api.call('GET', '/v1/me/export', undefined, { is_file: true, try_ms: EXPORT_TIMEOUT_MS, patience_ms: 0, signal: running.signal });
+      const zip = await api.call('GET', '/v1/me/export', undefined, {
+        is_file: true,
+        try_ms: EXPORT_TIMEOUT_MS,
+        patience_ms: 0,
+        signal: running.signal,
+      });
       download(zip, `holdfast-${api.who?.name}-${new Date().toISOString().slice(0, 10)}.zip`);
       this.report(t('export.done', { size: size(zip.size) }));
     } catch (error) {

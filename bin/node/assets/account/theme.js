@@ -20,7 +20,9 @@ function storedTheme() {
 
 export function applyTheme(theme = storedTheme()) {
   if (theme === 'system' && !darkRule) return;
-  darkRule ??= [...document.styleSheets[0].cssRules].filter((rule) => rule instanceof CSSMediaRule).find(({ media }) => media.mediaText.includes('prefers-color-scheme'));
+  darkRule ??= [...document.styleSheets[0].cssRules]
+    .filter((rule) => rule instanceof CSSMediaRule)
+    .find(({ media }) => media.mediaText.includes('prefers-color-scheme'));
   if (darkRule) darkRule.media.mediaText = DARK_WHEN[theme];
   document.documentElement.style.colorScheme = theme === 'system' ? '' : theme;
 }
@@ -34,7 +36,9 @@ export function themeChoice() {
       // Without storage, the choice lasts until a reload.
     }
   };
-  const options = Object.keys(DARK_WHEN).map((value) => h('option', { value, selected: value === storedTheme() }, t(`theme.${value}`)));
+  const options = Object.keys(DARK_WHEN).map((value) =>
+    h('option', { value, selected: value === storedTheme() }, t(`theme.${value}`)),
+  );
   const choice = h('select', { 'data-testid': 'theme', onchange }, ...options);
   return h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('theme.title'))), choice);
 }

@@ -29,7 +29,8 @@ export class Activity {
     const { app } = this;
     if (!this.isStarted) return;
     this.loaded = this.loaded.then(async () => {
-      this.additions = (await app.api.get('/v1/me/additions', followedByEvents(app)).catch(() => null))?.items ?? this.additions;
+      this.additions =
+        (await app.api.get('/v1/me/additions', followedByEvents(app)).catch(() => null))?.items ?? this.additions;
       app.tell();
     });
   }
@@ -49,7 +50,9 @@ export class Activity {
   /** The additions that the user has not seen, newest first. */
   get unread() {
     const { kept } = this.app;
-    return kept.is_there ? this.additions.filter(({ id }) => Number(id) > Number(kept.items.get(ADDITIONS_READ) ?? 0)) : [];
+    return kept.is_there
+      ? this.additions.filter(({ id }) => Number(id) > Number(kept.items.get(ADDITIONS_READ) ?? 0))
+      : [];
   }
 
   /**

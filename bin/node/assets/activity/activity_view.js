@@ -25,15 +25,27 @@ const REACTORS_MAX = 5;
 export class ActivityView extends Feed {
   /** @param {import('../app.js').App} app */
   constructor(app) {
-    const isNews = (/** @type {any} */ message) => app.store.isCall(message) || hasKeyword(keywordsFor(app, message), message);
+    const isNews = (/** @type {any} */ message) =>
+      app.store.isCall(message) || hasKeyword(keywordsFor(app, message), message);
     super(app, 'activity', { path: MENTIONS, messages: (message) => [message], isNews });
     this.filter = 'all';
     /** @type {any[]} */
     this.matches = [];
-    this.filters = Object.keys(FILTERS).map((name) => ({ name, element: button(`filter-${name}`, t(`feed.filter.${name}`), () => this.choose(name)) }));
+    this.filters = Object.keys(FILTERS).map((name) => ({
+      name,
+      element: button(`filter-${name}`, t(`feed.filter.${name}`), () => this.choose(name)),
+    }));
     this.alerts = h('ul', { class: 'cards' });
     this.pending = new PendingList(app);
-    this.note.before(h('div', { class: 'filters', role: 'group', 'aria-label': t('feed.filter') }, ...this.filters.map(({ element }) => element)), this.pending.element, this.alerts);
+    this.note.before(
+      h(
+        'div',
+        { class: 'filters', role: 'group', 'aria-label': t('feed.filter') },
+        ...this.filters.map(({ element }) => element),
+      ),
+      this.pending.element,
+      this.alerts,
+    );
   }
 
   /** @param {string} filter */
@@ -81,7 +93,11 @@ export class ActivityView extends Feed {
   async complete() {
     const { app, request } = this;
     const hasKeywords = this.filter === 'all' && (!app.kept.is_there || app.kept.items.has('keywords'));
-    const matches = hasKeywords && app.get(`${KEYWORD_MATCHES}?limit=${MIXED_MATCHES_MAX}`).catch((/** @type {unknown} */ error) => app.toast(error));
+    const matches =
+      hasKeywords &&
+      app
+        .get(`${KEYWORD_MATCHES}?limit=${MIXED_MATCHES_MAX}`)
+        .catch((/** @type {unknown} */ error) => app.toast(error));
     const [page] = await Promise.all([matches, app.activity.loaded, this.pending.load()]);
     if (request !== this.request) return;
     this.matches = page ? page.items : [];
@@ -95,14 +111,25 @@ export class ActivityView extends Feed {
   draw() {
     const { additions, unread } = this.app.activity;
     // Older additions and matches belong between the mentions of later pages.
-    const isMixedIn = (/** @type {{id: string}} */ { id }) => this.isShown && this.filter === 'all' && (this.next === null || Number(id) > Number(this.next));
+    const isMixedIn = (/** @type {{id: string}} */ { id }) =>
+      this.isShown && this.filter === 'all' && (this.next === null || Number(id) > Number(this.next));
     const matches = this.matches.filter((match) => isMixedIn(match) && !this.items.some(({ id }) => id === match.id));
     const items = [
       ...[...this.items, ...matches].map((message) => ({ ...message, href: placeOf(message) })),
-      ...additions.filter(isMixedIn).map((it) => ({ ...it, href: path(it.conversation), author: it.by, text: t('feed.added'), unread: unread.includes(it) })),
+      ...additions.filter(isMixedIn).map((it) => ({
+        ...it,
+        href: path(it.conversation),
+        author: it.by,
+        text: t('feed.added'),
+        unread: unread.includes(it),
+      })),
     ];
     const focused = this.list.querySelector('a:focus')?.dataset.id;
-    this.list.replaceChildren(...items.sort((one, other) => other.id - one.id).map((item) => h('li', { class: 'activity-item' }, this.card(item), item.seq && replyLink(item))));
+    this.list.replaceChildren(
+      ...items
+        .sort((one, other) => other.id - one.id)
+        .map((item) => h('li', { class: 'activity-item' }, this.card(item), item.seq && replyLink(item))),
+    );
     if (focused) this.list.querySelector(`a[data-id="${focused}"]`)?.focus();
     this.drawAlerts();
     if (items.length > 0 || !this.alerts.hidden || !this.pending.element.hidden) this.showNote('');
@@ -113,8 +140,19 @@ export class ActivityView extends Feed {
   card(item) {
     const { id, href, conversation, thread_only, unread = false } = item;
     const name = visible(this.app.placeName(conversation));
-    const title = h('p', { class: 'feed-place' }, h('bdi', {}, thread_only ? t('feed.in_thread', { name }) : name), unread && h('span', { class: 'unread' }, t('feed.new')));
-    return h('a', { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id, 'data-unread': Number(unread) }, title, feedMessage(this.app, item), this.filter === 'reactions' && this.reactors(item));
+    const title = h(
+      'p',
+      { class: 'feed-place' },
+      h('bdi', {}, thread_only ? t('feed.in_thread', { name }) : name),
+      unread && h('span', { class: 'unread' }, t('feed.new')),
+    );
+    return h(
+      'a',
+      { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id, 'data-unread': Number(unread) },
+      title,
+      feedMessage(this.app, item),
+      this.filter === 'reactions' && this.reactors(item),
+    );
   }
 
   /** The other people who have reacted, by emoji. @param {{reactions?: Record<string, string[]>}} message */
@@ -123,7 +161,17 @@ export class ActivityView extends Feed {
     const rows = Object.entries(reactions).map(([emoji, users]) => {
       const names = users.filter((name) => name !== store.me?.name).map((name) => visible(people.called(name)));
       const more = names.length - REACTORS_MAX;
-      return names.length > 0 && h('p', { 'data-testid': 'reactors' }, ownEmoji(emoji) ?? emoji, ' ', h('bdi', {}, names.slice(0, REACTORS_MAX).join(', ')), more > 0 && ` +${more}`);
+      return (
+        names.length > 0 &&
+        h(
+          'p',
+          { 'data-testid': 'reactors' },
+          ownEmoji(emoji) ?? emoji,
+          ' ',
+          h('bdi', {}, names.slice(0, REACTORS_MAX).join(', ')),
+          more > 0 && ` +${more}`,
+        )
+      );
     });
     return h('div', { class: 'reactors' }, ...rows);
   }
@@ -132,5 +180,15 @@ export class ActivityView extends Feed {
 /** Opens a message's thread, with its reply box. @param {{conversation: string, seq: number, thread?: number}} message */
 function replyLink({ conversation, seq, thread }) {
   const label = t('message.reply.thread');
-  return h('a', { class: 'icon-button', href: threadPath(conversation, thread ?? seq), 'data-testid': 'feed-reply', 'aria-label': label, title: label }, icon('reply', 18));
+  return h(
+    'a',
+    {
+      class: 'icon-button',
+      href: threadPath(conversation, thread ?? seq),
+      'data-testid': 'feed-reply',
+      'aria-label': label,
+      title: label,
+    },
+    icon('reply', 18),
+  );
 }

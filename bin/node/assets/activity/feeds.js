@@ -16,7 +16,19 @@ const PAGE = 30;
 const RELOAD_MAX = 200;
 const RELOAD_MS = 300;
 /** After these frames, a listed message may be read, no longer readable, or from yesterday. */
-const OUTDATING = ['read', 'read_all', 'thread', 'expired', 'channel_deleted', 'renamed', 'account', 'preference', 'resync', 'ready', 'new_day'];
+const OUTDATING = [
+  'read',
+  'read_all',
+  'thread',
+  'expired',
+  'channel_deleted',
+  'renamed',
+  'account',
+  'preference',
+  'resync',
+  'ready',
+  'new_day',
+];
 
 export class Feed {
   /**
@@ -41,7 +53,11 @@ export class Feed {
     this.timer = undefined;
     this.note = h('p', { class: 'empty muted', role: 'status' });
     this.list = h('ul', { class: 'cards feed' });
-    this.more = h('button', { type: 'button', hidden: true, 'data-testid': 'feed-more', onclick: () => this.load(this.next) }, t('more'));
+    this.more = h(
+      'button',
+      { type: 'button', hidden: true, 'data-testid': 'feed-more', onclick: () => this.load(this.next) },
+      t('more'),
+    );
     this.element = h(
       'section',
       { class: 'page-view', 'data-testid': `${name}-view`, 'aria-label': t(`feed.${name}`) },
@@ -50,7 +66,9 @@ export class Feed {
         { class: 'pane-head' },
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         h('div', { class: 'titles' }, h('h1', {}, t(`feed.${name}`))),
-        readButton('read-all', t('read.all'), () => (app.snapshots.shown ? app.toast(t('snapshot.offline')) : this.markRead())),
+        readButton('read-all', t('read.all'), () =>
+          app.snapshots.shown ? app.toast(t('snapshot.offline')) : this.markRead(),
+        ),
       ),
       h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.note, this.list, this.more)),
     );
@@ -81,8 +99,13 @@ export class Feed {
 
   /** @param {import('../../types/frames.js').Frame} frame */
   receive({ type, message, user }) {
-    const isChanged = () => message && (this.kind.isNews(message) || this.listedMessages().some(({ id }) => id === message.id));
-    if (this.isShown && (isChanged() || OUTDATING.includes(type) || (type === 'member' && user === this.app.store.me?.name))) this.reload();
+    const isChanged = () =>
+      message && (this.kind.isNews(message) || this.listedMessages().some(({ id }) => id === message.id));
+    if (
+      this.isShown &&
+      (isChanged() || OUTDATING.includes(type) || (type === 'member' && user === this.app.store.me?.name))
+    )
+      this.reload();
   }
 
   reload() {
@@ -97,10 +120,15 @@ export class Feed {
   /** @param {string | null} after */
   async load(after) {
     const request = (this.request += 1);
-    const query = after ? `limit=${PAGE}&after=${encodeURIComponent(after)}` : `limit=${Math.min(Math.max(PAGE, this.items.length), RELOAD_MAX)}`;
+    const query = after
+      ? `limit=${PAGE}&after=${encodeURIComponent(after)}`
+      : `limit=${Math.min(Math.max(PAGE, this.items.length), RELOAD_MAX)}`;
     try {
       const { path, adopt = (item) => item } = this.kind;
-      const { items, next = null } = await this.app.store.cache.load(this.app.get(`${path}?${query}`), (page, own) => ({ ...page, items: page.items.map((/** @type {any} */ item) => adopt(item, own)) }));
+      const { items, next = null } = await this.app.store.cache.load(this.app.get(`${path}?${query}`), (page, own) => ({
+        ...page,
+        items: page.items.map((/** @type {any} */ item) => adopt(item, own)),
+      }));
       await this.complete(items);
       if (request !== this.request) return;
       this.app.people.hear(items.flatMap(this.kind.messages));
@@ -156,11 +184,28 @@ export class Feed {
 export function feedMessage(app, message) {
   if (message.deleted) return h('p', { class: 'muted' }, deletedText(message));
   const called = message.sender_name ?? app.people.called(message.author);
-  const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), authorTag(message), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
-  return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, gist(app, message)));
+  const head = h(
+    'span',
+    { class: 'head' },
+    h('b', { 'data-profile': message.author }, visible(called)),
+    authorTag(message),
+    h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)),
+    tagIfImported(message),
+  );
+  return h(
+    'div',
+    { class: 'feed-message' },
+    h('span', { 'data-profile': message.author }, avatar(message.author, { called })),
+    h('div', { class: 'card-text' }, head, gist(app, message)),
+  );
 }
 
 /** In a card on a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
 export function readButton(testid, label, onclick) {
-  return h('button', { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick }, icon('check', 18), h('span', {}, label));
+  return h(
+    'button',
+    { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick },
+    icon('check', 18),
+    h('span', {}, label),
+  );
 }

@@ -13,20 +13,44 @@ import { openInvite } from '../view/invite.js';
  */
 export function startButton(name, sign, onclick) {
   const text = h('span', {}, h('b', {}, t(`start.${name}`)), h('small', { class: 'muted' }, t(`start.${name}.text`)));
-  return h('button', { type: 'button', class: 'beginning', 'data-testid': `start-${name}`, onclick }, icon(sign, 22), text);
+  return h(
+    'button',
+    { type: 'button', class: 'beginning', 'data-testid': `start-${name}`, onclick },
+    icon(sign, 22),
+    text,
+  );
 }
 
 /** @param {import('../app.js').App} app */
 export function openNextSteps(app) {
   const [error, status] = [h('p', { class: 'error', role: 'alert' }), h('p', { class: 'done', role: 'status' })];
-  const turnOnPush = () => app.team.set({ push: true }).then(() => say(status, t('start.push.done')), (caught) => tellError(error, caught));
+  const turnOnPush = () =>
+    app.team.set({ push: true }).then(
+      () => say(status, t('start.push.done')),
+      (caught) => tellError(error, caught),
+    );
   const openCluster = () => {
     element.close();
     location.hash = '#/cluster';
   };
-  const steps = [startButton('import', 'save-file', openImportHelp), startButton('invite', 'people', () => openInvite(app)), startButton('push', 'bell', turnOnPush), startButton('cluster', 'cluster', openCluster)];
-  const done = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'next-steps-done', onclick: () => element.close() }, t('start.next.act'));
-  const element = dialog('next-steps', t('start.next'), h('div', { class: 'beginnings' }, ...steps, status), error, done);
+  const steps = [
+    startButton('import', 'save-file', openImportHelp),
+    startButton('invite', 'people', () => openInvite(app)),
+    startButton('push', 'bell', turnOnPush),
+    startButton('cluster', 'cluster', openCluster),
+  ];
+  const done = h(
+    'button',
+    { type: 'button', class: 'primary wide', 'data-testid': 'next-steps-done', onclick: () => element.close() },
+    t('start.next.act'),
+  );
+  const element = dialog(
+    'next-steps',
+    t('start.next'),
+    h('div', { class: 'beginnings' }, ...steps, status),
+    error,
+    done,
+  );
   steps[1].focus();
 }
 

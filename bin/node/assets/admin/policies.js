@@ -29,26 +29,66 @@ export class Policies {
     this.devicesError = h('p', { class: 'error', role: 'alert' });
     this.relay = new RelayPanel(app);
     this.noProvider = h('p', { class: 'muted' }, t('policy.no_provider'));
-    this.rule = select('sso_signup', SIGNUP_RULES.map((rule) => [rule, t(`policy.signup.${rule}`)]));
+    this.rule = select(
+      'sso_signup',
+      SIGNUP_RULES.map((rule) => [rule, t(`policy.signup.${rule}`)]),
+    );
     this.rule.addEventListener('change', () => this.showGroup());
     this.group = input('sso_group', { maxlength: GROUP_CHARS_MAX });
     this.groupField = field(t('policy.group'), this.group, t('policy.group.text'));
     this.saved = h('small', { class: 'done', role: 'status', 'data-testid': 'sso-signup-saved' });
     // Rule and group are saved together, so that nobody outside the group can sign up in between.
-    const save = h('div', { class: 'acts' }, h('button', { type: 'submit', 'data-testid': 'sso-signup-save' }, t('channel.save')), this.saved);
-    const listeners = { onsubmit: (/** @type {Event} */ event) => this.saveSignup(event), oninput: () => this.saved.replaceChildren() };
-    this.signup = h('form', listeners, field(t('policy.signup'), this.rule, t('policy.signup.text')), this.groupField, save);
+    const save = h(
+      'div',
+      { class: 'acts' },
+      h('button', { type: 'submit', 'data-testid': 'sso-signup-save' }, t('channel.save')),
+      this.saved,
+    );
+    const listeners = {
+      onsubmit: (/** @type {Event} */ event) => this.saveSignup(event),
+      oninput: () => this.saved.replaceChildren(),
+    };
+    this.signup = h(
+      'form',
+      listeners,
+      field(t('policy.signup'), this.rule, t('policy.signup.text')),
+      this.groupField,
+      save,
+    );
     this.passwordLogin = this.addSwitch('password_login', this.signInError);
-    const panel = (/** @type {string} */ title, /** @type {HTMLElement[]} */ ...content) => h('fieldset', { class: 'panel ways policies' }, h('legend', {}, title), ...content);
-    this.email = panel(t('policy.mail'), this.addSwitch('email', this.emailError), this.addSwitch('email_text', this.emailError), this.emailError);
+    const panel = (/** @type {string} */ title, /** @type {HTMLElement[]} */ ...content) =>
+      h('fieldset', { class: 'panel ways policies' }, h('legend', {}, title), ...content);
+    this.email = panel(
+      t('policy.mail'),
+      this.addSwitch('email', this.emailError),
+      this.addSwitch('email_text', this.emailError),
+      this.emailError,
+    );
     this.devices = panel(t('policy.devices'), this.addSwitch('device_snapshots', this.devicesError), this.devicesError);
     this.panels = [
-      panel(t('policy.sign_in'), this.addSwitch('require_second_factor', this.signInError), this.passwordLogin, this.signup, this.noProvider, this.signInError),
-      panel(t('policy.notifications'), this.addSwitch('push', this.pushError), this.addSwitch('push_text', this.pushError), this.pushError),
+      panel(
+        t('policy.sign_in'),
+        this.addSwitch('require_second_factor', this.signInError),
+        this.passwordLogin,
+        this.signup,
+        this.noProvider,
+        this.signInError,
+      ),
+      panel(
+        t('policy.notifications'),
+        this.addSwitch('push', this.pushError),
+        this.addSwitch('push_text', this.pushError),
+        this.pushError,
+      ),
       this.devices,
       this.email,
     ];
-    this.element = h('div', { class: 'stack', 'data-testid': 'policies', hidden: true }, ...this.panels, this.relay.element);
+    this.element = h(
+      'div',
+      { class: 'stack', 'data-testid': 'policies', hidden: true },
+      ...this.panels,
+      this.relay.element,
+    );
   }
 
   /**
@@ -58,14 +98,28 @@ export class Policies {
   addSwitch(key, error) {
     const onchange = async () => {
       const { checked } = box;
-      const affected = RISKY[key] === checked ? await affectedPeople(this.app, key === 'password_login' ? 'password_only' : 'no_second_factor') : '';
-      const isMeant = RISKY[key] !== checked || (await confirm({ title: t(`policy.${key}.ask`), text: [t(`policy.${key}.warning`), affected].join(' ').trim(), act: t(`policy.${key}.act`) }));
+      const affected =
+        RISKY[key] === checked
+          ? await affectedPeople(this.app, key === 'password_login' ? 'password_only' : 'no_second_factor')
+          : '';
+      const isMeant =
+        RISKY[key] !== checked ||
+        (await confirm({
+          title: t(`policy.${key}.ask`),
+          text: [t(`policy.${key}.warning`), affected].join(' ').trim(),
+          act: t(`policy.${key}.act`),
+        }));
       if (isMeant) await this.save({ [key]: checked }, error);
       else box.checked = !checked;
     };
     const box = h('input', { type: 'checkbox', 'data-testid': `policy-${key}`, onchange });
     this.switches.set(key, box);
-    return h('label', { class: 'check' }, box, h('span', {}, h('b', {}, t(`policy.${key}`)), h('small', { class: 'muted' }, t(`policy.${key}.text`))));
+    return h(
+      'label',
+      { class: 'check' },
+      box,
+      h('span', {}, h('b', {}, t(`policy.${key}`)), h('small', { class: 'muted' }, t(`policy.${key}.text`))),
+    );
   }
 
   forget() {
@@ -111,7 +165,8 @@ export class Policies {
     const group = this.group.value.trim();
     // An empty name would admit everyone.
     if (value === 'group' && group === '') return this.group.select();
-    const change = value === 'off' ? { sso_signup: false } : { sso_signup: true, sso_group: value === 'group' ? group : '' };
+    const change =
+      value === 'off' ? { sso_signup: false } : { sso_signup: true, sso_group: value === 'group' ? group : '' };
     if (await this.save(change, this.signInError)) this.saved.replaceChildren(t('channel.saved'));
   }
 

@@ -35,7 +35,9 @@ export function showProblem(line, problem, cause) {
 export async function affectedPeople(app, state) {
   /** @type {{items: {name: string}[], next?: string}} */
   const { items, next } = await app.get(`/v1/users?state=${state}&limit=${NAMED_MAX}`).catch(() => ({ items: [] }));
-  return items.length > 0 ? t(next ? 'problem.affected_more' : 'problem.affected', { names: items.map(({ name }) => `@${name}`).join(', ') }) : '';
+  return items.length > 0
+    ? t(next ? 'problem.affected_more' : 'problem.affected', { names: items.map(({ name }) => `@${name}`).join(', ') })
+    : '';
 }
 
 /**
@@ -44,5 +46,6 @@ export async function affectedPeople(app, state) {
  * @param {{name: string, hidden_channels?: number}} guest
  */
 export async function offerToLeaveHidden(app, { name, hidden_channels: n }) {
-  if (n && (await confirm({ title: t('hidden.count', { n }), text: t('hidden.ask', { name }), act: t('hidden.act') }))) await app.team.change(name, { leave_hidden_channels: true });
+  if (n && (await confirm({ title: t('hidden.count', { n }), text: t('hidden.ask', { name }), act: t('hidden.act') })))
+    await app.team.change(name, { leave_hidden_channels: true });
 }

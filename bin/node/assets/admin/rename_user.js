@@ -16,7 +16,13 @@ export function mayRename(app, user) {
 
 /** @param {App} app @param {string} old @param {() => void} onDone */
 export function openRename(app, old, onDone) {
-  const name = input('name', { value: old, maxlength: NAME_CHARS_MAX, autocapitalize: 'none', spellcheck: 'false', 'data-testid': 'new-username' });
+  const name = input('name', {
+    value: old,
+    maxlength: NAME_CHARS_MAX,
+    autocapitalize: 'none',
+    spellcheck: 'false',
+    'data-testid': 'new-username',
+  });
   const fields = [h('p', {}, t('rename.text', { name: old })), field(t('rename.name'), name)];
   openForm({ title: t('rename.title'), action: t('channel.save') }, fields, async (change) => {
     await app.team.change(old, change);

@@ -15,15 +15,31 @@ const POLICIES = ['invite', 'open', 'closed'];
 export async function openSetup(app) {
   const settings = await app.team.settings().catch((error) => app.toast(error));
   if (!settings || document.querySelector('[data-testid="setup"]')) return;
-  const name = h('input', { 'data-testid': 'setup-name', required: true, maxlength: TEAM_NAME_MAX, dir: 'auto', value: app.team.given_name, placeholder: t('setup.name.hint') });
-  const policies = POLICIES.map((policy) => h(
-    'label',
-    { class: 'check' },
-    h('input', { type: 'radio', name: 'registration', value: policy, checked: policy === (settings.registration === 'closed' ? 'closed' : 'invite'), 'data-testid': `setup-${policy}` }),
-    h('span', {}, h('b', {}, t(`rules.${policy}`)), h('small', { class: 'muted' }, t(`rules.${policy}.text`))),
-  ));
+  const name = h('input', {
+    'data-testid': 'setup-name',
+    required: true,
+    maxlength: TEAM_NAME_MAX,
+    dir: 'auto',
+    value: app.team.given_name,
+    placeholder: t('setup.name.hint'),
+  });
+  const policies = POLICIES.map((policy) =>
+    h(
+      'label',
+      { class: 'check' },
+      h('input', {
+        type: 'radio',
+        name: 'registration',
+        value: policy,
+        checked: policy === (settings.registration === 'closed' ? 'closed' : 'invite'),
+        'data-testid': `setup-${policy}`,
+      }),
+      h('span', {}, h('b', {}, t(`rules.${policy}`)), h('small', { class: 'muted' }, t(`rules.${policy}.text`))),
+    ),
+  );
   const general = h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-general' });
-  const previews = settings.link_previews === 'off' ? h('input', { type: 'checkbox', 'data-testid': 'setup-previews' }) : null;
+  const previews =
+    settings.link_previews === 'off' ? h('input', { type: 'checkbox', 'data-testid': 'setup-previews' }) : null;
   const error = h('p', { class: 'error', role: 'alert' });
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -50,7 +66,12 @@ export async function openSetup(app) {
     h('fieldset', { class: 'field ways' }, h('legend', {}, t('account.joining')), ...policies),
     h('label', { class: 'check setup-general' }, general, h('span', {}, t('setup.general'))),
     previews && h('label', { class: 'check setup-general' }, previews, h('span', {}, t('setup.previews'))),
-    h('div', { class: 'setup-foot' }, error, h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish'))),
+    h(
+      'div',
+      { class: 'setup-foot' },
+      error,
+      h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish')),
+    ),
   );
   const element = dialog('setup', t('start.setup'), form);
   name.focus();

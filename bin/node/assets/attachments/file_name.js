@@ -13,5 +13,10 @@ const ENDING = /[\w -]{0,4}(?:\.tar)?\.[a-z\d]{1,10}$/i;
 export function fileName(name) {
   const text = visible(name);
   const split = ENDING.exec(text)?.index ?? text.length;
-  return h('span', { class: 'file-name', dir: 'ltr', title: text }, h('bdi', {}, text.slice(0, split)), h('span', {}, text.slice(split)));
+  return h(
+    'span',
+    { class: 'file-name', dir: 'ltr', title: text },
+    h('bdi', {}, text.slice(0, split)),
+    h('span', {}, text.slice(split)),
+  );
 }

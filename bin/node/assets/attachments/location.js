@@ -127,7 +127,7 @@ class Tiff {
 function stripTiff(bytes) {
   const tiff = new Tiff(bytes);
   const visited = new Set([0]);
-  for (let directory = tiff.u32(4); !visited.has(directory); ) {
+  for (let directory = tiff.u32(4); !visited.has(directory);) {
     visited.add(directory);
     const entries = tiff.entries(directory);
     for (const entry of entries) {
@@ -191,7 +191,7 @@ function isJpegMetadata(marker, payload) {
 /** @param {Bytes} bytes */
 function stripPng(bytes) {
   const parts = [bytes.subarray(0, 8)];
-  for (let at = 8; at + 8 <= bytes.length; ) {
+  for (let at = 8; at + 8 <= bytes.length;) {
     const type = text(bytes, at + 4, 4);
     const chunk = bytes.subarray(at, at + 12 + viewOf(bytes).getUint32(at));
     const keyword = /^(tEXt|zTXt|iTXt)$/.test(type) ? text(chunk, 8, 80).split('\0')[0] : '';
@@ -239,7 +239,7 @@ function stripWebp(bytes) {
   const end = Math.min(bytes.length, 8 + view.getUint32(4, true));
   const parts = [bytes.subarray(0, 12)];
   let has_exif = false;
-  for (let at = 12; at + 8 <= end; ) {
+  for (let at = 12; at + 8 <= end;) {
     const type = text(bytes, at, 4);
     const size = view.getUint32(at + 4, true);
     const chunk = bytes.subarray(at, at + 8 + size + (size % 2));
@@ -250,7 +250,11 @@ function stripWebp(bytes) {
     at += chunk.length;
   }
   if (text(bytes, 12, 4) === 'VP8X') bytes[20] &= ~(HAS_XMP | (has_exif ? 0 : HAS_EXIF));
-  view.setUint32(4, parts.reduce((sum, part) => sum + part.length, -8), true);
+  view.setUint32(
+    4,
+    parts.reduce((sum, part) => sum + part.length, -8),
+    true,
+  );
   return parts;
 }
 
@@ -277,7 +281,7 @@ function stripHeif(bytes) {
  */
 function boxes(bytes) {
   const found = [];
-  for (let start = 0; start + 8 <= bytes.length; ) {
+  for (let start = 0; start + 8 <= bytes.length;) {
     const fields = new Fields(bytes.subarray(start));
     const [short_size, type] = [fields.number(4), fields.text(4)];
     const size = short_size === 1 ? fields.number(8) : short_size || bytes.length - start;

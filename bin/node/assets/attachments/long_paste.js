@@ -18,7 +18,11 @@ export class LongPaste {
       'div',
       { class: 'reply-bar', role: 'status', hidden: true },
       h('span', {}, t('paste.long')),
-      h('button', { type: 'button', class: 'link', 'data-testid': 'paste-as-file', onclick: () => this.attach() }, t('paste.attach')),
+      h(
+        'button',
+        { type: 'button', class: 'link', 'data-testid': 'paste-as-file', onclick: () => this.attach() },
+        t('paste.attach'),
+      ),
       iconButton('close', t('close'), { onclick: () => this.update('') }),
     );
   }

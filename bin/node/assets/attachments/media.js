@@ -15,10 +15,24 @@ import { player } from './player.js';
 /** @typedef {(element: HTMLElement, load: () => void) => void} WhenVisible */
 
 /** By extension. Senders' systems disagree about the types of these. */
-const MEDIA_TYPES = new Map(Object.entries({
-  mp4: 'video/mp4', m4v: 'video/mp4', mov: 'video/mp4', webm: 'video/webm', ogv: 'video/ogg',
-  mp3: 'audio/mpeg', m4a: 'audio/mp4', aac: 'audio/aac', ogg: 'audio/ogg', oga: 'audio/ogg', opus: 'audio/ogg', wav: 'audio/wav', flac: 'audio/flac', weba: 'audio/webm',
-}));
+const MEDIA_TYPES = new Map(
+  Object.entries({
+    mp4: 'video/mp4',
+    m4v: 'video/mp4',
+    mov: 'video/mp4',
+    webm: 'video/webm',
+    ogv: 'video/ogg',
+    mp3: 'audio/mpeg',
+    m4a: 'audio/mp4',
+    aac: 'audio/aac',
+    ogg: 'audio/ogg',
+    oga: 'audio/ogg',
+    opus: 'audio/ogg',
+    wav: 'audio/wav',
+    flac: 'audio/flac',
+    weba: 'audio/webm',
+  }),
+);
 const TEXT_NAME = /\.(?:txt|log|out|md|csv|tsv|jsonl?|ya?ml|toml|ini|conf|diff|patch|sql|sh|py|rs|go)$/i;
 const PDF = 'application/pdf';
 const EXCERPT_BYTES = 4_096;
@@ -45,12 +59,23 @@ export function filePreview(file, app, whenVisible) {
   if (mediaType) return player(file, app, mediaType, whenVisible);
   if (extension === 'pdf' || file.type === PDF) {
     // Safari's viewer is a plug-in, which the page's content security policy forbids.
-    return navigator.pdfViewerEnabled && !/^Apple/.test(navigator.vendor) && file.bytes <= PDF_BYTES_MAX ? h('button', { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) }, t('file.pdf')) : null;
+    return navigator.pdfViewerEnabled && !/^Apple/.test(navigator.vendor) && file.bytes <= PDF_BYTES_MAX
+      ? h(
+          'button',
+          { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) },
+          t('file.pdf'),
+        )
+      : null;
   }
   if (!TEXT_NAME.test(file.name) && !file.type?.startsWith('text/')) return null;
   const element = h('pre', { class: 'excerpt', dir: 'ltr', 'data-testid': 'file-excerpt' });
   element.style.height = `${Math.min(EXCERPT_LINES, Math.ceil(file.bytes / SHORT_LINE_BYTES))}lh`;
-  whenVisible(element, () => firstLines(file, app).then((text) => (text === null ? element.remove() : say(element, text)), () => {}));
+  whenVisible(element, () =>
+    firstLines(file, app).then(
+      (text) => (text === null ? element.remove() : say(element, text)),
+      () => {},
+    ),
+  );
   return element;
 }
 
@@ -59,7 +84,10 @@ export function filePreview(file, app, whenVisible) {
  * @param {App} app
  */
 async function firstLines({ id }, app) {
-  const blob = await app.api.call('GET', `/v1/files/${id}`, undefined, { is_file: true, headers: { range: `bytes=0-${EXCERPT_BYTES - 1}` } });
+  const blob = await app.api.call('GET', `/v1/files/${id}`, undefined, {
+    is_file: true,
+    headers: { range: `bytes=0-${EXCERPT_BYTES - 1}` },
+  });
   const bytes = new Uint8Array(await blob.slice(0, EXCERPT_BYTES).arrayBuffer());
   const withoutColors = decodeText(bytes)?.replace(/[^\P{Cc}\s]\[[\d;]*m/gu, '');
   return withoutColors === undefined ? null : harmless(withoutColors).split('\n', EXCERPT_LINES).join('\n');
@@ -91,12 +119,23 @@ async function openPdf(file, app) {
  * @returns {HTMLElement}
  */
 export function uploadProgress(uploads) {
-  const rows = uploads.map(({ name, sent, bytes }) => h(
-    'li',
-    { 'data-testid': 'queued-upload' },
-    h('span', { class: 'tray-sign' }, icon('file')),
-    h('span', { class: 'tray-text' }, fileName(name), h('small', { class: 'muted' }, t('file.going', { n: Math.floor((100 * sent) / Math.max(1, bytes)), size: size(bytes) }))),
-    h('progress', { max: Math.max(1, bytes), value: sent, 'aria-label': visible(name) }),
-  ));
+  const rows = uploads.map(({ name, sent, bytes }) =>
+    h(
+      'li',
+      { 'data-testid': 'queued-upload' },
+      h('span', { class: 'tray-sign' }, icon('file')),
+      h(
+        'span',
+        { class: 'tray-text' },
+        fileName(name),
+        h(
+          'small',
+          { class: 'muted' },
+          t('file.going', { n: Math.floor((100 * sent) / Math.max(1, bytes)), size: size(bytes) }),
+        ),
+      ),
+      h('progress', { max: Math.max(1, bytes), value: sent, 'aria-label': visible(name) }),
+    ),
+  );
   return h('ul', { class: 'tray' }, ...rows);
 }

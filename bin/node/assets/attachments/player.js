@@ -39,7 +39,9 @@ export function player(file, app, type, whenVisible) {
     media.play().catch(() => {});
     button.disabled = true;
     say(label, t('loading'));
-    const src = await streamUrl(app.api, file, 0).then((url) => url ?? app.files.blobUrl(file.id, type)).catch((error) => app.toast(error));
+    const src = await streamUrl(app.api, file, 0)
+      .then((url) => url ?? app.files.blobUrl(file.id, type))
+      .catch((error) => app.toast(error));
     button.disabled = false;
     say(label, t('file.play'));
     if (!src) return;
@@ -50,13 +52,21 @@ export function player(file, app, type, whenVisible) {
       URL.revokeObjectURL(src);
     };
     if (!element.isConnected) return unload();
-    media.addEventListener('error', resumer(media, file, app, () => element.replaceChildren(h('p', { role: 'alert' }, t('file.unplayable')))));
+    media.addEventListener(
+      'error',
+      resumer(media, file, app, () => element.replaceChildren(h('p', { role: 'alert' }, t('file.unplayable')))),
+    );
     media.src = src;
     element.replaceChildren(media);
     media.play().catch(() => {});
     media.focus({ preventScroll: true });
   };
-  const button = h('button', { type: 'button', 'data-testid': 'play', title: name, onclick: play }, icon('play'), label);
+  const button = h(
+    'button',
+    { type: 'button', 'data-testid': 'play', title: name, onclick: play },
+    icon('play'),
+    label,
+  );
   const idle = [button];
   const element = h('div', { class: `player ${kind}` }, button);
   const showPoster = async () => {
@@ -105,13 +115,20 @@ async function posterOf(url) {
       setTimeout(reject, POSTER_TIMEOUT_MS);
     });
     const scale = Math.min(1, POSTER_WIDTH_PX / Math.max(video.videoWidth, video.videoHeight));
-    const canvas = h('canvas', { 'data-testid': 'poster', 'aria-hidden': 'true', width: Math.round(video.videoWidth * scale), height: Math.round(video.videoHeight * scale) });
+    const canvas = h('canvas', {
+      'data-testid': 'poster',
+      'aria-hidden': 'true',
+      width: Math.round(video.videoWidth * scale),
+      height: Math.round(video.videoHeight * scale),
+    });
     // On a busy device, Chromium reports the seek before it can draw the frame.
     for (let attempt = 1; !draw(video, canvas) && attempt < DRAW_ATTEMPTS; attempt++) {
       await new Promise((resolve) => setTimeout(resolve, DRAW_PAUSE_MS));
     }
     // A recording from a browser does not state its duration.
-    return Number.isFinite(video.duration) ? [canvas, h('span', { class: 'duration', 'data-testid': 'duration' }, clock(video.duration))] : [canvas];
+    return Number.isFinite(video.duration)
+      ? [canvas, h('span', { class: 'duration', 'data-testid': 'duration' }, clock(video.duration))]
+      : [canvas];
   } finally {
     release(video);
   }
@@ -138,6 +155,8 @@ function release(media) {
 /** Such as `0:07` or `1:02:03`. @param {number} duration in seconds */
 function clock(duration) {
   const seconds = Math.max(1, Math.round(duration));
-  const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60].slice(seconds < 3_600 ? 1 : 0);
+  const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60].slice(
+    seconds < 3_600 ? 1 : 0,
+  );
   return parts.map((part, index) => String(part).padStart(index === 0 ? 1 : 2, '0')).join(':');
 }

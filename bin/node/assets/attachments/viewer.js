@@ -35,7 +35,10 @@ class Viewer {
   /** @param {import('../app.js').App} app @param {HTMLElement} button */
   constructor(app, button) {
     this.app = app;
-    this.list = button.closest('[data-testid="message"]')?.closest('.messages, .scroll') ?? button.closest('dialog') ?? document.body;
+    this.list =
+      button.closest('[data-testid="message"]')?.closest('.messages, .scroll') ??
+      button.closest('dialog') ??
+      document.body;
     this.file = /** @type {Attachment} */ (attachments.get(button));
     /** The object URL of the original. */
     this.url = '';
@@ -44,9 +47,23 @@ class Viewer {
     this.title = h('h2', { id: 'viewer-title' });
     this.details = h('small', { 'data-testid': 'viewer-details', role: 'status' });
     this.error = h('p', { class: 'viewer-error', role: 'alert' });
-    this.percent = h('button', { type: 'button', class: 'viewer-percent', 'data-testid': 'zoom-reset', title: t('viewer.fit'), onclick: () => this.zoom.reset() });
-    this.previous = iconButton('back', t('viewer.previous'), { class: 'icon-button viewer-previous', 'data-testid': 'viewer-previous', onclick: () => this.step(-1) });
-    this.next = iconButton('back', t('viewer.next'), { class: 'icon-button viewer-next', 'data-testid': 'viewer-next', onclick: () => this.step(1) });
+    this.percent = h('button', {
+      type: 'button',
+      class: 'viewer-percent',
+      'data-testid': 'zoom-reset',
+      title: t('viewer.fit'),
+      onclick: () => this.zoom.reset(),
+    });
+    this.previous = iconButton('back', t('viewer.previous'), {
+      class: 'icon-button viewer-previous',
+      'data-testid': 'viewer-previous',
+      onclick: () => this.step(-1),
+    });
+    this.next = iconButton('back', t('viewer.next'), {
+      class: 'icon-button viewer-next',
+      'data-testid': 'viewer-next',
+      onclick: () => this.step(1),
+    });
     const frame = h('div', { class: 'viewer-frame' });
     /** @type {Zoom} */
     this.zoom = new Zoom(frame, { change: () => this.showScale(), swipe: (step) => this.step(step) });
@@ -61,11 +78,19 @@ class Viewer {
   /** @param {HTMLElement} frame */
   layout(frame) {
     const save = () => this.app.files.save(this.file).catch((error) => say(this.error, reason(error)));
-    const zoomOut = iconButton('plus', t('viewer.out'), { 'data-testid': 'zoom-out', onclick: () => this.zoom.zoomBy(1 / ZOOM_STEP) });
+    const zoomOut = iconButton('plus', t('viewer.out'), {
+      'data-testid': 'zoom-out',
+      onclick: () => this.zoom.zoomBy(1 / ZOOM_STEP),
+    });
     zoomOut.firstChild.replaceChildren(s('path', { d: 'M5 12h14' }));
     return h(
       'dialog',
-      { class: 'viewer', 'data-testid': 'picture-dialog', 'aria-labelledby': 'viewer-title', onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event) },
+      {
+        class: 'viewer',
+        'data-testid': 'picture-dialog',
+        'aria-labelledby': 'viewer-title',
+        onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event),
+      },
       h(
         'div',
         { class: 'viewer-head' },
@@ -75,7 +100,15 @@ class Viewer {
       ),
       frame,
       this.error,
-      h('div', { class: 'viewer-foot' }, this.previous, zoomOut, this.percent, iconButton('plus', t('viewer.in'), { 'data-testid': 'zoom-in', onclick: () => this.zoom.zoomBy(ZOOM_STEP) }), this.next),
+      h(
+        'div',
+        { class: 'viewer-foot' },
+        this.previous,
+        zoomOut,
+        this.percent,
+        iconButton('plus', t('viewer.in'), { 'data-testid': 'zoom-in', onclick: () => this.zoom.zoomBy(ZOOM_STEP) }),
+        this.next,
+      ),
     );
   }
 
@@ -86,7 +119,12 @@ class Viewer {
     const unsubscribe = this.app.onFrame((frame) => {
       const row = this.buttons()[this.index()]?.closest('[data-testid="message"]');
       if (frame.type === 'edited' || !(row instanceof HTMLElement)) return;
-      const message = { id: row.dataset.id ?? '', conversation: this.app.route.label ?? '', seq: Number(row.dataset.seq), author: row.dataset.author };
+      const message = {
+        id: row.dataset.id ?? '',
+        conversation: this.app.route.label ?? '',
+        seq: Number(row.dataset.seq),
+        author: row.dataset.author,
+      };
       if (invalidatedBy(frame, this.app.store.me?.name)?.(message)) this.element.close();
     });
     this.element.addEventListener('close', () => {
@@ -108,7 +146,12 @@ class Viewer {
   showPosition() {
     const [index, count] = [this.index(), this.buttons().length];
     if (index < 0) return this.element.close();
-    say(this.details, [size(this.file.bytes), count > 1 && t('viewer.position', { n: index + 1, count })].filter(Boolean).join(' \u00b7 '));
+    say(
+      this.details,
+      [size(this.file.bytes), count > 1 && t('viewer.position', { n: index + 1, count })]
+        .filter(Boolean)
+        .join(' \u00b7 '),
+    );
     // A disabled button would lose the focus, and with it the keys.
     set(this.previous, 'aria-disabled', String(index === 0));
     set(this.next, 'aria-disabled', String(index === count - 1));
@@ -143,7 +186,11 @@ class Viewer {
     this.showPosition();
     if (file.preview) this.showThumbnail(file.preview, signal).catch(() => {});
     try {
-      const blob = await this.app.api.call('GET', `/v1/files/${file.id}`, undefined, { is_file: true, try_ms: DOWNLOAD_MS, signal });
+      const blob = await this.app.api.call('GET', `/v1/files/${file.id}`, undefined, {
+        is_file: true,
+        try_ms: DOWNLOAD_MS,
+        signal,
+      });
       if (signal.aborted) return;
       this.url = URL.createObjectURL(blob);
       const image = await decode(this.url, file);

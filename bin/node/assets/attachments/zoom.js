@@ -80,7 +80,10 @@ export class Zoom {
     // Zooming in and out again must end at exactly 1, despite rounding.
     const factor = wanted < 1.001 ? 1 : wanted;
     const change = factor / this.factor;
-    this.offset = { x: center.x + (this.offset.x - center.x) * change, y: center.y + (this.offset.y - center.y) * change };
+    this.offset = {
+      x: center.x + (this.offset.x - center.x) * change,
+      y: center.y + (this.offset.y - center.y) * change,
+    };
     this.factor = factor;
     this.apply();
   }
@@ -94,8 +97,12 @@ export class Zoom {
   /** Draws the image. It can be panned only as far as its edges. */
   apply() {
     const [width, height] = [this.size.width * this.scale, this.size.height * this.scale];
-    const clamp = (/** @type {number} */ value, /** @type {number} */ overflow) => Math.sign(value) * Math.min(Math.abs(value), Math.max(0, overflow / 2));
-    this.offset = { x: clamp(this.offset.x, width - this.frame.clientWidth), y: clamp(this.offset.y, height - this.frame.clientHeight) };
+    const clamp = (/** @type {number} */ value, /** @type {number} */ overflow) =>
+      Math.sign(value) * Math.min(Math.abs(value), Math.max(0, overflow / 2));
+    this.offset = {
+      x: clamp(this.offset.x, width - this.frame.clientWidth),
+      y: clamp(this.offset.y, height - this.frame.clientHeight),
+    };
     const translate = `${this.offset.x - width / 2}px ${this.offset.y - height / 2}px`;
     if (this.image) Object.assign(this.image.style, { width: `${width}px`, height: `${height}px`, translate });
     this.frame.classList.toggle('zoomed', this.isZoomed);
@@ -140,7 +147,8 @@ export class Zoom {
     const end = this.pointOf(event);
     const across = end.x - this.start.x;
     if (distance(end, this.start) > TAP_PX) {
-      if (!this.isZoomed && event.pointerType === 'touch' && Math.abs(across) > SWIPE_PX) this.handlers.swipe(-Math.sign(across));
+      if (!this.isZoomed && event.pointerType === 'touch' && Math.abs(across) > SWIPE_PX)
+        this.handlers.swipe(-Math.sign(across));
     } else if (event.timeStamp - this.lastTapMs > DOUBLE_TAP_MS) {
       this.lastTapMs = event.timeStamp;
     } else {

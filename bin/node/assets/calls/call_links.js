@@ -11,7 +11,12 @@ export const ROOM_BYTES = 16;
 export function isCallLink({ team }, url) {
   const start = team.call_url.indexOf('{room}');
   const room = url.slice(start, start + 2 * ROOM_BYTES);
-  return start >= 0 && room.length === 2 * ROOM_BYTES && /^[0-9a-f]+$/.test(room) && url === team.call_url.replaceAll('{room}', room);
+  return (
+    start >= 0 &&
+    room.length === 2 * ROOM_BYTES &&
+    /^[0-9a-f]+$/.test(room) &&
+    url === team.call_url.replaceAll('{room}', room)
+  );
 }
 
 /**

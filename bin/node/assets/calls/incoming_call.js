@@ -13,7 +13,12 @@ import { avatar } from '../view/avatar.js';
  */
 export function showIncomingCalls(app, page) {
   const { ringing } = app.notices;
-  const element = h('section', { class: 'incoming-call', 'data-testid': 'incoming-call', 'aria-label': t('call.incoming'), hidden: true });
+  const element = h('section', {
+    class: 'incoming-call',
+    'data-testid': 'incoming-call',
+    'aria-label': t('call.incoming'),
+    hidden: true,
+  });
   /** @type {typeof ringing.call} */
   let shown = null;
   const unwatch = app.watch(() => {
@@ -44,11 +49,28 @@ export function showIncomingCalls(app, page) {
  */
 function contents(app, { message: { author, conversation }, url }) {
   const name = visible(app.people.called(author));
-  const what = conversation.startsWith('@') ? t('call.incoming') : t('call.incoming.group', { people: visible(app.called(conversation)) });
+  const what = conversation.startsWith('@')
+    ? t('call.incoming')
+    : t('call.incoming.group', { people: visible(app.called(conversation)) });
   return [
     avatar(`@${author}`, { size: 'large', called: name }),
     h('p', { role: 'alert' }, h('b', {}, h('bdi', {}, name)), h('span', { class: 'muted' }, what)),
-    h('button', { type: 'button', class: 'danger', 'data-testid': 'call-decline', onclick: () => app.notices.ringing.answer() }, t('call.decline')),
-    h('a', { class: 'button primary', href: url, target: '_blank', rel: 'noreferrer noopener', 'data-testid': 'call-accept' }, icon('call', 18), t('call.accept')),
+    h(
+      'button',
+      { type: 'button', class: 'danger', 'data-testid': 'call-decline', onclick: () => app.notices.ringing.answer() },
+      t('call.decline'),
+    ),
+    h(
+      'a',
+      {
+        class: 'button primary',
+        href: url,
+        target: '_blank',
+        rel: 'noreferrer noopener',
+        'data-testid': 'call-accept',
+      },
+      icon('call', 18),
+      t('call.accept'),
+    ),
   ];
 }

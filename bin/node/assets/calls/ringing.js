@@ -35,8 +35,11 @@ export class Ringing {
   /** Whether a new message is a call that should ring, as far as the page knows. @param {any} message */
   mayRing(message) {
     const { app } = this;
-    if (message.bot || message.imported || message.edited || message.thread_only || !findCallLink(app, treeOf(message))) return false;
-    const recent = this.rung.filter(({ author, timeMs }) => author === message.author && app.clock.now() - timeMs < RING_WINDOW_MS);
+    if (message.bot || message.imported || message.edited || message.thread_only || !findCallLink(app, treeOf(message)))
+      return false;
+    const recent = this.rung.filter(
+      ({ author, timeMs }) => author === message.author && app.clock.now() - timeMs < RING_WINDOW_MS,
+    );
     // A caller whose DM is muted could otherwise ring through one new group after another.
     const direct = app.store.conversations.get(`@${message.author}`);
     return (
@@ -65,9 +68,15 @@ export class Ringing {
     const [{ kept }, conversation, ended] = [app, app.store.conversation(message.conversation), new AbortController()];
     const onEnd = (/** @type {() => void} */ action) => ended.signal.addEventListener('abort', action);
     const isAnswered = (/** @type {string | undefined} */ id) => Number(id) >= Number(message.id);
-    onEnd(app.onFrame((frame) => {
-      if (invalidatedBy(frame, app.store.me?.name)?.(message) || (frame.type === 'preference' && frame.key === ANSWERED && isAnswered(frame.value))) ended.abort();
-    }));
+    onEnd(
+      app.onFrame((frame) => {
+        if (
+          invalidatedBy(frame, app.store.me?.name)?.(message) ||
+          (frame.type === 'preference' && frame.key === ANSWERED && isAnswered(frame.value))
+        )
+          ended.abort();
+      }),
+    );
     onEnd(app.watch(() => (app.screen !== 'main' || app.kept !== kept) && ended.abort()));
     // After a reconnect, the frame with the answer may be late or lost. The response also corrects the page's clock,
     // which stands still while some devices sleep.
@@ -98,6 +107,7 @@ export class Ringing {
     ended.abort();
     app.kept.set(ANSWERED, message.id);
     // A read marker would also pass the earlier messages.
-    if (conversation.read_upto === message.seq - 1 || conversation.unread === 1) app.seen(conversation.label, message.seq);
+    if (conversation.read_upto === message.seq - 1 || conversation.unread === 1)
+      app.seen(conversation.label, message.seq);
   }
 }

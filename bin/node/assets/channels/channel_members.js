@@ -19,7 +19,8 @@ export class ChannelMembers {
   /** @param {string} label @param {boolean} [mayBeCached] */
   load(label, mayBeCached = false) {
     const { app } = this;
-    if (mayBeCached && this.request?.label === label && this.request.version === app.members_version) return this.request.items;
+    if (mayBeCached && this.request?.label === label && this.request.version === app.members_version)
+      return this.request.items;
     const loading = loadPages(app, `${address(label)}/members`, MEMBER_PAGES_MAX).then(({ items, isComplete }) => {
       for (const item of items) app.people.learn(item);
       this.known = isComplete ? { label, names: new Set(items.map(({ name }) => name)) } : null;

@@ -42,7 +42,8 @@ export class ChannelNames {
     await this.load().catch(() => {});
     const name = this.renamed.get(label.slice(1));
     // A failed message to a deleted channel is shown only under that name.
-    if (name && app.route.label === label && app.store.unsent(label).length === 0) app.entry.replace(location.hash.replace(/^#\/c\/[^/]+/, `#/c/${name}`));
+    if (name && app.route.label === label && app.store.unsent(label).length === 0)
+      app.entry.replace(location.hash.replace(/^#\/c\/[^/]+/, `#/c/${name}`));
   }
 
   /**
@@ -52,12 +53,16 @@ export class ChannelNames {
   matching(text) {
     this.refresh();
     const others = [...this.listed].sort((one, other) => Number(other.startsWith(text)) - Number(one.startsWith(text)));
-    return [...new Set([...this.joined(), ...others])].filter((name) => name.includes(text) || this.app.called(`#${name}`).toLowerCase().includes(text));
+    return [...new Set([...this.joined(), ...others])].filter(
+      (name) => name.includes(text) || this.app.called(`#${name}`).toLowerCase().includes(text),
+    );
   }
 
   /** @returns {string[]} */
   joined() {
-    const joined = [...this.app.store.conversations.values()].filter((one) => one.is_member && one.label.startsWith('#'));
+    const joined = [...this.app.store.conversations.values()].filter(
+      (one) => one.is_member && one.label.startsWith('#'),
+    );
     return joined.filter((one) => one.people.length === 0).map((one) => one.label.slice(1));
   }
 
@@ -74,7 +79,11 @@ export class ChannelNames {
     const version = this.app.channels_version;
     const { items } = await loadPages(this.app, '/v1/channels', PAGES_MAX);
     this.listed = new Set(items.filter(({ people }) => !people).map(({ name }) => name));
-    this.renamed = new Map(items.flatMap(({ name, former_names = [] }) => former_names.map((/** @type {string} */ former) => [former, name])));
+    this.renamed = new Map(
+      items.flatMap(({ name, former_names = [] }) =>
+        former_names.map((/** @type {string} */ former) => [former, name]),
+      ),
+    );
     this.loadedFor = version;
     this.version += 1;
     this.app.tell();
@@ -88,9 +97,15 @@ export class ChannelNames {
  */
 export function ambiguousTitles(channels) {
   const titled = channels.filter(([label, title]) => title !== label.slice(1));
-  const keyOf = (/** @type {string} */ title) => title.normalize('NFKD').toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
+  const keyOf = (/** @type {string} */ title) =>
+    title
+      .normalize('NFKD')
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}]/gu, '');
   const counts = new Map();
-  for (const [, title] of titled.length > 0 ? channels : []) counts.set(keyOf(title), (counts.get(keyOf(title)) ?? 0) + 1);
-  const isMixed = (/** @type {string} */ title) => /\p{sc=Latin}/u.test(title) && /[\p{sc=Cyrillic}\p{sc=Greek}]/u.test(title);
+  for (const [, title] of titled.length > 0 ? channels : [])
+    counts.set(keyOf(title), (counts.get(keyOf(title)) ?? 0) + 1);
+  const isMixed = (/** @type {string} */ title) =>
+    /\p{sc=Latin}/u.test(title) && /[\p{sc=Cyrillic}\p{sc=Greek}]/u.test(title);
   return new Set(titled.filter(([, title]) => counts.get(keyOf(title)) > 1 || isMixed(title)).map(([label]) => label));
 }

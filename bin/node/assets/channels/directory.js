@@ -101,7 +101,11 @@ export function onMember(app, { conversation, user, change }) {
   }
   if (!isMe) {
     const groups = [channel, app.store.conversations.get(conversation)].filter((it) => it?.people?.length > 0);
-    for (const group of groups) group.people = [...group.people.filter((/** @type {string} */ name) => name !== user), ...(hasJoined ? [user] : [])];
+    for (const group of groups)
+      group.people = [
+        ...group.people.filter((/** @type {string} */ name) => name !== user),
+        ...(hasJoined ? [user] : []),
+      ];
     // The nodes decide the order of the names.
     if (groups.length > 0) app.store.is_dirty = true;
     return;

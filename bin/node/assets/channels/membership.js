@@ -21,7 +21,12 @@ export async function addPeople(app, label, users) {
   const people = isPair ? [label.slice(1)] : (await app.get(address(label))).people;
   if (people) {
     const name = visible(users.map((user) => app.people.called(user)).join(', '));
-    const question = { title: t('group.add', { name }), text: t(isPair ? 'group.add.pair' : 'group.add.text', { name }), act: t('group.add.act'), is_safe: true };
+    const question = {
+      title: t('group.add', { name }),
+      text: t(isPair ? 'group.add.pair' : 'group.add.text', { name }),
+      act: t('group.add.act'),
+      is_safe: true,
+    };
     const answer = await choose(question, isPair ? '' : t('group.add.history'));
     if (answer === null) return false;
     if (answer === 'act') {
@@ -41,7 +46,11 @@ export async function addPeople(app, label, users) {
  */
 export async function leaveChannel(app, label) {
   const name = visible(app.called(label));
-  const isConfirmed = await confirm({ title: t('leave.ask', { name }), text: await leavingText(app, label), act: t('leave.act') });
+  const isConfirmed = await confirm({
+    title: t('leave.ask', { name }),
+    text: await leavingText(app, label),
+    act: t('leave.act'),
+  });
   if (isConfirmed && (await app.quit(label))?.channel_deleted) app.toast(t('undo.left', { name }), label);
   return isConfirmed;
 }

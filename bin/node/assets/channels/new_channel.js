@@ -28,9 +28,16 @@ export function openChannelDialog(app) {
   const help = t('channel.title.note');
   const preview = async (/** @type {string} */ typed) => {
     const names = input.value === typed && (await namesFor(app, typed).catch(() => null));
-    if (input.value === typed) say(nameField.lastElementChild, names && names.name ? t('channel.address', names) : help);
+    if (input.value === typed)
+      say(nameField.lastElementChild, names && names.name ? t('channel.address', names) : help);
   };
-  const input = h('input', { 'data-testid': 'channel-name', required: true, maxlength: TITLE_CHARS_MAX, dir: 'auto', spellcheck: 'false' });
+  const input = h('input', {
+    'data-testid': 'channel-name',
+    required: true,
+    maxlength: TITLE_CHARS_MAX,
+    dir: 'auto',
+    spellcheck: 'false',
+  });
   input.addEventListener('input', () => setTimeout(preview, PREVIEW_MS, input.value));
   const nameField = field(t('channel.name'), input, help);
   const topic = h('input', { 'data-testid': 'channel-topic', maxlength: '250' });
@@ -54,7 +61,11 @@ export function openChannelDialog(app) {
     field(t('channel.topic'), topic),
     h('label', { class: 'check' }, isPrivate, h('span', {}, t('channel.private'))),
     error,
-    h('div', { class: 'dialog-foot' }, h('button', { type: 'submit', class: 'primary', 'data-testid': 'channel-submit' }, t('channel.create'))),
+    h(
+      'div',
+      { class: 'dialog-foot' },
+      h('button', { type: 'submit', class: 'primary', 'data-testid': 'channel-submit' }, t('channel.create')),
+    ),
   );
   const element = dialog('channel-dialog', t('channel.new'), form);
   input.focus();

@@ -24,11 +24,21 @@ export class TopicLine {
     const before = facts && topic ? `${facts} \u00b7 ` : facts;
     element.replaceChildren(before + visible(topic));
     const parsed = mayHaveLink && (await app.api.post('/v1/preview', { text: topic }).catch(() => null));
-    if (parsed && key === this.key) element.replaceChildren(before, ...renderTree([{ type: 'paragraph', children: onlyLinks(parsed.rich) }], { app, me: '' }));
+    if (parsed && key === this.key)
+      element.replaceChildren(
+        before,
+        ...renderTree([{ type: 'paragraph', children: onlyLinks(parsed.rich) }], { app, me: '' }),
+      );
   }
 }
 
 /** Flattens a tree to its links and the text as it was typed. @param {RichNode[]} nodes @returns {RichNode[]} */
 function onlyLinks(nodes) {
-  return nodes.flatMap((node) => (node.type === 'link' ? node : node.children ? onlyLinks(node.children) : { type: 'text', text: visible(node.text ?? '') }));
+  return nodes.flatMap((node) =>
+    node.type === 'link'
+      ? node
+      : node.children
+        ? onlyLinks(node.children)
+        : { type: 'text', text: visible(node.text ?? '') },
+  );
 }

@@ -17,7 +17,8 @@ export async function pollUnjoinedChannel(app) {
     const label = app.route.label ?? '';
     const isShown = app.is_connected && !document.hidden && !app.closed.has(label);
     // A failure is retried by the next poll.
-    if (isShown && app.channels.get(label)?.member === false) await refresh(app, label).catch((error) => (error.code === 'no_such_channel' ? drop(app, label) : undefined));
+    if (isShown && app.channels.get(label)?.member === false)
+      await refresh(app, label).catch((error) => (error.code === 'no_such_channel' ? drop(app, label) : undefined));
     if (isShown && polls % POLLS_PER_PREVIEW === 0) await app.previews.refreshUnjoined();
   }
 }
@@ -41,13 +42,16 @@ async function drop(app, label) {
 async function refresh(app, label) {
   const { store } = app;
   const one = store.conversation(label);
-  const page = await store.cache.loadPage(app.api.get(`${address(label)}/messages?limit=50&collapsed=true`, followedByEvents(app)));
+  const page = await store.cache.loadPage(
+    app.api.get(`${address(label)}/messages?limit=50&collapsed=true`, followedByEvents(app)),
+  );
   if (app.store.conversations.get(label) !== one || one.is_member || !one.is_loaded) return;
   app.people.hear(page.items);
   const [last, hasNews] = [one.messages.at(-1)?.seq ?? 0, (page.last_seq ?? page.last) > one.last_seq];
   // After a gap, the view loads the rest page by page.
   if (page.more_before && page.first > last) one.more_after = true;
   else store.history(label, page, 'after', last);
-  if (hasNews) await Promise.all([app.channelNotices.load(label), app.talk.thread && app.histories.reload(app.talk.thread)]);
+  if (hasNews)
+    await Promise.all([app.channelNotices.load(label), app.talk.thread && app.histories.reload(app.talk.thread)]);
   app.tell();
 }

@@ -12,7 +12,13 @@ export class ClusterLinks {
   constructor() {
     /** @type {MeasuredNode[] | undefined} */
     this.nodes = undefined;
-    this.element = h('div', { class: 'table-box', tabindex: '0', role: 'region', 'aria-label': t('links.title'), 'data-testid': 'cluster-links' });
+    this.element = h('div', {
+      class: 'table-box',
+      tabindex: '0',
+      role: 'region',
+      'aria-label': t('links.title'),
+      'data-testid': 'cluster-links',
+    });
   }
 
   /** @param {MeasuredNode[]} nodes */
@@ -34,7 +40,10 @@ export class ClusterLinks {
  * @param {number[]} targets
  */
 function row({ id, fsync_ms: fsyncMs, links = [] }, targets) {
-  const cells = [fsyncMs === undefined ? '' : millis(fsyncMs), ...targets.map((target) => describe(links.find(({ node }) => node === target)))];
+  const cells = [
+    fsyncMs === undefined ? '' : millis(fsyncMs),
+    ...targets.map((target) => describe(links.find(({ node }) => node === target))),
+  ];
   return h('tr', {}, h('th', { scope: 'row' }, String(id)), ...cells.map((text) => h('td', {}, text)));
 }
 

@@ -31,7 +31,8 @@ export function noticeSurvivedFailures(app) {
     app.timeline.refresh();
     const survived = survivedFailures(app.timeline.events, sinceMs);
     if (!survived) return hide();
-    if (document.hidden || !app.pulse.cluster?.serves || (notice.isConnected && text.textContent === survived.text)) return;
+    if (document.hidden || !app.pulse.cluster?.serves || (notice.isConnected && text.textContent === survived.text))
+      return;
     shownUntilMs = survived.lastMs + SAME_FAILURE_MS;
     remember(shownUntilMs);
     say(text, survived.text);

@@ -5,7 +5,11 @@ import { wholeTime } from '../text.js';
 import { locale, t } from '../words.js';
 
 /** @type {[Intl.RelativeTimeFormatUnit, number][]} */
-const UNITS = [['day', 86_400_000], ['hour', 3_600_000], ['minute', 60_000]];
+const UNITS = [
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+];
 
 /**
  * Words the age in the largest unit of which it has two.

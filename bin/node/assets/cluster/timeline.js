@@ -52,13 +52,25 @@ export function describeEvent({ kind, node, took_ms: tookMs = 0 }) {
  */
 export function survivedFailures(events, sinceMs) {
   const isOutage = (/** @type {TimelineEvent} */ { kind }) => kind.startsWith('quorum_');
-  const recent = events.slice(events.map(isOutage).lastIndexOf(true) + 1).filter(({ time }) => Date.parse(time) > sinceMs);
+  const recent = events
+    .slice(events.map(isOutage).lastIndexOf(true) + 1)
+    .filter(({ time }) => Date.parse(time) > sinceMs);
   const failures = recent.filter(({ kind }) => kind === 'failed');
   if (failures.length === 0) return null;
   const ids = [...new Set(failures.map(({ node }) => node))].sort((one, other) => one - other);
-  const failover = recent.slice(recent.indexOf(failures[0])).filter(({ kind }) => kind === 'took_over').slice(-1);
-  const summary = t('timeline.survived', { n: ids.length, first: ids.slice(0, -1).join(', '), last: ids[ids.length - 1] });
-  return { text: [summary, ...failover.map(describeEvent)].join(' '), lastMs: Date.parse(failures[failures.length - 1].time) };
+  const failover = recent
+    .slice(recent.indexOf(failures[0]))
+    .filter(({ kind }) => kind === 'took_over')
+    .slice(-1);
+  const summary = t('timeline.survived', {
+    n: ids.length,
+    first: ids.slice(0, -1).join(', '),
+    last: ids[ids.length - 1],
+  });
+  return {
+    text: [summary, ...failover.map(describeEvent)].join(' '),
+    lastMs: Date.parse(failures[failures.length - 1].time),
+  };
 }
 
 /** @param {number} ms */

@@ -13,7 +13,17 @@ import { remind } from '../scheduled/schedule_dialog.js';
 /** @type {Map<string, BuiltIn>} */
 const BUILT_IN = new Map([
   ['dm', sendDirect],
-  ['invite', async (app, label, text) => addPeople(app, label, required(text).split(/[\s,]+/).map(username))],
+  [
+    'invite',
+    async (app, label, text) =>
+      addPeople(
+        app,
+        label,
+        required(text)
+          .split(/[\s,]+/)
+          .map(username),
+      ),
+  ],
   ['topic', async (app, label, text) => app.team.setChannel(channel(label), { topic: required(text) })],
   ['status', (app, _label, status) => app.team.introduce({ status })],
   ['remind', (app, _label, text) => remind(app, text)],

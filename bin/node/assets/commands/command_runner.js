@@ -36,7 +36,8 @@ export class CommandRunner {
     const after = Number(this.notes.get(draft)?.dataset.after);
     const last = /** @type {any} */ (this.app.store.conversations.get(label ?? '')?.last);
     const hasPosted = last?.bot && last.seq > Number(this.notes.get(draft)?.dataset.lastSeq);
-    if (after >= 0 && (hasPosted || this.app.presence.ephemeral.in(label).some(({ number }) => number > after))) this.notes.delete(draft);
+    if (after >= 0 && (hasPosted || this.app.presence.ephemeral.in(label).some(({ number }) => number > after)))
+      this.notes.delete(draft);
     const note = this.notes.get(draft) ?? null;
     if (this.element.firstChild !== note) this.element.replaceChildren(...(note ? [note] : []));
     set(input, 'readonly', this.running.has(draft));
@@ -92,24 +93,49 @@ export class CommandRunner {
       if (!(await this.commands.exists(name))) {
         const run = builtInCommands(this.app).get(name);
         // The composer may show another conversation by now, with other attachments.
-        return run ? { hasRun: draft === this.composer.draft && (await run(this.app, to, invocation.text, this.composer)) !== false, note: null } : null;
+        return run
+          ? {
+              hasRun:
+                draft === this.composer.draft && (await run(this.app, to, invocation.text, this.composer)) !== false,
+              note: null,
+            }
+          : null;
       }
       isSent = true;
       const { received } = this.app.presence.ephemeral;
       const { last_seq } = this.app.store.conversation(to);
       const reply = await this.commands.run(to, invocation);
-      if (reply.id) this.app.presence.ephemeral.receive(/** @type {any} */ ({ ...reply, type: 'ephemeral', conversation: to, thread, bot: this.commands.matching(name).find((it) => it.name === name)?.bot }), undefined);
+      if (reply.id)
+        this.app.presence.ephemeral.receive(
+          /** @type {any} */ ({
+            ...reply,
+            type: 'ephemeral',
+            conversation: to,
+            thread,
+            bot: this.commands.matching(name).find((it) => it.name === name)?.bot,
+          }),
+          undefined,
+        );
       if (reply.posted || reply.id) return { hasRun: true, note: null };
       const context = { app: this.app, me: this.app.store.me?.name ?? '' };
-      const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
+      const body = reply.text
+        ? messageBody({ ...reply, id: this.app.ids.next() }, context)
+        : h('p', {}, t('command.done', { name }));
       const note = this.note(name, body);
       set(note, 'data-after', !reply.text && received);
       set(note, 'data-last-seq', last_seq);
       return { hasRun: true, note };
     } catch (/** @type {any} */ error) {
       const why = error.code === 'command_usage' ? t(`builtin.${name}`) : reason(error);
-      const key = isSent && (UNCERTAIN_STATUSES.includes(error.status) || error.code === 'bot_silent') ? 'command.uncertain' : 'command.failed';
-      const body = h('p', { class: 'error', 'data-testid': 'command-error', 'data-code': error.code }, t(key, { name, why }));
+      const key =
+        isSent && (UNCERTAIN_STATUSES.includes(error.status) || error.code === 'bot_silent')
+          ? 'command.uncertain'
+          : 'command.failed';
+      const body = h(
+        'p',
+        { class: 'error', 'data-testid': 'command-error', 'data-code': error.code },
+        t(key, { name, why }),
+      );
       return { hasRun: false, note: this.note(name, body) };
     }
   }
@@ -119,7 +145,11 @@ export class CommandRunner {
    * @param {() => void} sendAsText
    */
   unknownNote(name, sendAsText) {
-    const send = h('button', { type: 'button', 'data-testid': 'send-as-text', onclick: sendAsText }, t('command.unknown.act'));
+    const send = h(
+      'button',
+      { type: 'button', 'data-testid': 'send-as-text', onclick: sendAsText },
+      t('command.unknown.act'),
+    );
     return this.note(name, h('p', { class: 'unknown-command' }, t('command.unknown', { name: visible(name) }), send));
   }
 
@@ -135,7 +165,9 @@ export class CommandRunner {
    */
   isShown(draft, text) {
     const { composer } = this;
-    return composer.label !== null && composer.draft === draft && composer.editing === null && composer.input.value === text;
+    return (
+      composer.label !== null && composer.draft === draft && composer.editing === null && composer.input.value === text
+    );
   }
 
   /**

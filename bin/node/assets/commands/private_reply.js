@@ -20,7 +20,12 @@ import { messageBody } from '../integrations/cards.js';
 export function privateReply(app, bot, body, dismiss) {
   const author = bot ? [h('bdi', { class: 'author' }, visible(app.people.called(bot))), botTag(true)] : [];
   const head = h('p', { class: 'head' }, ...author, h('small', { class: 'muted' }, t('command.private')));
-  return h('div', { class: 'command-reply', 'data-testid': 'command-reply' }, h('div', { tabindex: '0' }, head, body), iconButton('close', t('close'), { onclick: dismiss }));
+  return h(
+    'div',
+    { class: 'command-reply', 'data-testid': 'command-reply' },
+    h('div', { tabindex: '0' }, head, body),
+    iconButton('close', t('close'), { onclick: dismiss }),
+  );
 }
 
 /**
@@ -30,7 +35,12 @@ export function privateReply(app, bot, body, dismiss) {
  */
 export function announceElsewhere(app, { conversation, thread, bot }) {
   if (conversation === app.route.label && thread === app.route.thread) return;
-  app.toast(t(thread ? 'ephemeral.in_thread' : 'ephemeral.in', { name: visible(app.people.called(bot)), place: visible(app.placeName(conversation)) }));
+  app.toast(
+    t(thread ? 'ephemeral.in_thread' : 'ephemeral.in', {
+      name: visible(app.people.called(bot)),
+      place: visible(app.placeName(conversation)),
+    }),
+  );
 }
 
 /** The ephemeral messages of one conversation or thread. It is outside the composer, which announcement channels hide. */
@@ -57,7 +67,8 @@ export class EphemeralList {
     const { app, element } = this;
     const { ephemeral } = app.presence;
     let hasNew = false;
-    const buttonsOf = (/** @type {HTMLElement} */ reply, /** @type {Ephemeral} */ message) => messageButtons(app, reply, { ...message, id: `e${message.id}` });
+    const buttonsOf = (/** @type {HTMLElement} */ reply, /** @type {Ephemeral} */ message) =>
+      messageButtons(app, reply, { ...message, id: `e${message.id}` });
     const make = (/** @type {Ephemeral} */ message) => {
       hasNew = true;
       const body = h('div', {});
@@ -67,7 +78,10 @@ export class EphemeralList {
         app.tell();
       });
       const rows = buttonsOf(reply, message)?.rows;
-      body.append(messageBody({ ...message, id: app.ids.next() }, { app, me: app.store.me?.name ?? '' }, rows), rows?.get(undefined) ?? '');
+      body.append(
+        messageBody({ ...message, id: app.ids.next() }, { app, me: app.store.me?.name ?? '' }, rows),
+        rows?.get(undefined) ?? '',
+      );
       return reply;
     };
     const hadFocus = element.contains(document.activeElement);

@@ -72,7 +72,10 @@ export class SlashCommands {
     const { api, ids, nodes } = this.app;
     const body = { to, text: wellFormed(text) };
     // A request on a socket that closes is repeated over HTTP.
-    const response = await api.attempt(nodes.current, 'POST', `/v1/commands/${name}`, body, ids.next(), { try_ms: RUN_TIMEOUT_MS, by_socket: false });
+    const response = await api.attempt(nodes.current, 'POST', `/v1/commands/${name}`, body, ids.next(), {
+      try_ms: RUN_TIMEOUT_MS,
+      by_socket: false,
+    });
     if (!(response instanceof ApiError)) return response.json;
     if (response.code === 'no_such_command') this.known = (this.known ?? []).filter((command) => command.name !== name);
     throw response;

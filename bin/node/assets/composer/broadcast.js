@@ -26,6 +26,11 @@ export function confirmBroadcast({ app, label, on }, text) {
   const n = (app.channels.get(label ?? '')?.members ?? 0) - 1;
   // In a thread-only reply, the mention notifies nobody.
   if (n <= UNASKED_MAX || on.place?.().thread_only || !mentionsAll(text)) return null;
-  const question = { title: t('broadcast.ask', { n }), text: t('broadcast.text', { name: visible(app.placeName(label ?? '')) }), act: t('write.send'), is_safe: true };
+  const question = {
+    title: t('broadcast.ask', { n }),
+    text: t('broadcast.text', { name: visible(app.placeName(label ?? '')) }),
+    act: t('write.send'),
+    is_safe: true,
+  };
   return confirm(question);
 }

@@ -21,10 +21,27 @@ export class DraftPreview {
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     this.timer = undefined;
     const keepFocus = (/** @type {Event} */ event) => event.preventDefault();
-    this.button = iconButton('eye', t('write.preview'), { 'data-testid': 'write-preview', 'aria-pressed': 'false', onmousedown: keepFocus, onclick: () => this.toggle() });
-    this.body = h('div', { class: 'draft-preview', 'data-testid': 'draft-preview', role: 'group', 'aria-label': t('write.preview'), tabindex: '0', hidden: true });
+    this.button = iconButton('eye', t('write.preview'), {
+      'data-testid': 'write-preview',
+      'aria-pressed': 'false',
+      onmousedown: keepFocus,
+      onclick: () => this.toggle(),
+    });
+    this.body = h('div', {
+      class: 'draft-preview',
+      'data-testid': 'draft-preview',
+      role: 'group',
+      'aria-label': t('write.preview'),
+      tabindex: '0',
+      hidden: true,
+    });
     const dismiss = iconButton('close', t('close'), { onmousedown: keepFocus, onclick: () => this.sent() });
-    this.hint = h('div', { class: 'reply-bar emphasis-hint', 'data-testid': 'emphasis-hint', role: 'status', hidden: true }, h('span', {}, t('write.emphasis')), dismiss);
+    this.hint = h(
+      'div',
+      { class: 'reply-bar emphasis-hint', 'data-testid': 'emphasis-hint', role: 'status', hidden: true },
+      h('span', {}, t('write.emphasis')),
+      dismiss,
+    );
     this.element = h('div', {}, this.hint, this.body);
   }
 
@@ -35,8 +52,14 @@ export class DraftPreview {
   }
 
   update() {
-    const { app, input: { value } } = this;
-    show(this.hint, app.kept.is_there && !app.kept.items.has(HINT_SEEN) && SLACK_EMPHASIS.test(value) && !value.includes('`'));
+    const {
+      app,
+      input: { value },
+    } = this;
+    show(
+      this.hint,
+      app.kept.is_there && !app.kept.items.has(HINT_SEEN) && SLACK_EMPHASIS.test(value) && !value.includes('`'),
+    );
     const text = this.isOn && value.trim() !== '' ? value : '';
     if (text === this.text) return;
     this.text = text;

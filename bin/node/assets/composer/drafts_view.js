@@ -15,7 +15,9 @@ const EXCERPT_CHARS = 300;
 /** The keys of the message boxes that hold a text, an unfinished edit or attachments. @param {App} app */
 export function draftKeys({ drafts, files }) {
   const typed = [...drafts.keys()].filter((key) => !/\|(id|reply|saving)$/.test(key)).map((key) => key.split('|')[0]);
-  return [...new Set([...typed, ...files.uploads.filter((upload) => !upload.is_queued).map(({ draft }) => draft)])].filter((key) => /^[#@]/.test(key));
+  return [
+    ...new Set([...typed, ...files.uploads.filter((upload) => !upload.is_queued).map(({ draft }) => draft)]),
+  ].filter((key) => /^[#@]/.test(key));
 }
 
 export class DraftsView {
@@ -24,7 +26,11 @@ export class DraftsView {
     this.app = app;
     this.list = h('ul', { class: 'cards feed' });
     this.none = h('p', { class: 'empty muted' }, t('drafts.none'));
-    const back = h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back'));
+    const back = h(
+      'a',
+      { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') },
+      icon('back'),
+    );
     this.element = h(
       'section',
       { class: 'page-view', 'data-testid': 'drafts-view', 'aria-label': t('feed.drafts') },
@@ -34,9 +40,17 @@ export class DraftsView {
   }
 
   update() {
-    const drafts = draftKeys(this.app).reverse().map((key) => this.describe(key));
+    const drafts = draftKeys(this.app)
+      .reverse()
+      .map((key) => this.describe(key));
     show(this.none, drafts.length === 0);
-    reconcile(this.list, drafts, (draft) => JSON.stringify(draft), (draft) => this.card(draft), () => {});
+    reconcile(
+      this.list,
+      drafts,
+      (draft) => JSON.stringify(draft),
+      (draft) => this.card(draft),
+      () => {},
+    );
   }
 
   /** @param {string} key @returns {Draft} */
@@ -45,7 +59,11 @@ export class DraftsView {
     const name = visible(app.placeName(labelOf(key)));
     const typed = JSON.parse(app.drafts.get(`${key}|edit`) ?? 'null')?.text ?? app.drafts.get(key);
     const text = [typed, ...this.uploads(key).map((upload) => upload.name)].filter(Boolean).join(' \u00b7 ');
-    return { key, place: key.includes('/') ? t('feed.in_thread', { name }) : name, text: visible([...text.replace(/\s+/g, ' ')].slice(0, EXCERPT_CHARS).join('')) };
+    return {
+      key,
+      place: key.includes('/') ? t('feed.in_thread', { name }) : name,
+      text: visible([...text.replace(/\s+/g, ' ')].slice(0, EXCERPT_CHARS).join('')),
+    };
   }
 
   /** @param {string} key */
@@ -56,14 +74,30 @@ export class DraftsView {
   /** @param {Draft} draft */
   card({ key, place, text }) {
     const [label, thread] = key.split('/');
-    const link = h('a', { class: 'card', href: thread ? threadPath(label, Number(thread)) : path(label), 'data-testid': 'draft-item', 'data-unread': 0 }, h('p', { class: 'feed-place' }, h('bdi', {}, place)), h('span', { class: 'gist', dir: 'auto' }, text));
-    return h('li', { class: 'activity-item' }, link, iconButton('trash', t('drafts.delete'), { 'data-testid': 'draft-delete', onclick: () => this.remove(key) }));
+    const link = h(
+      'a',
+      {
+        class: 'card',
+        href: thread ? threadPath(label, Number(thread)) : path(label),
+        'data-testid': 'draft-item',
+        'data-unread': 0,
+      },
+      h('p', { class: 'feed-place' }, h('bdi', {}, place)),
+      h('span', { class: 'gist', dir: 'auto' }, text),
+    );
+    return h(
+      'li',
+      { class: 'activity-item' },
+      link,
+      iconButton('trash', t('drafts.delete'), { 'data-testid': 'draft-delete', onclick: () => this.remove(key) }),
+    );
   }
 
   /** @param {string} key */
   async remove(key) {
     const { app } = this;
-    if (!(await confirm({ title: t('drafts.delete.ask'), text: t('drafts.delete.text'), act: t('drafts.delete') }))) return;
+    if (!(await confirm({ title: t('drafts.delete.ask'), text: t('drafts.delete.text'), act: t('drafts.delete') })))
+      return;
     for (const suffix of ['', '|edit', '|reply']) app.drafts.delete(key + suffix);
     for (const upload of this.uploads(key)) app.files.drop(upload);
     app.drafts.hurry();

@@ -6,7 +6,8 @@ export const ESCAPE = '\u206e';
 const BOUNDARY = '\u206f';
 const BACKTICK = '\x60';
 /** A URL, which an escape would cut short, or else a character that may be markup in its place. */
-const URL_OR_MARKUP = /(https?:\/\/[\w./?=&%#:+-]*[a-z0-9/])|\x60|(?<![a-z0-9])[*_]|[*_](?![a-z0-9])|~(?=~|$)|(?<=~|^)~|(?<=\]|^)\((?=\S*:)|(?<=\])\(|:(?=[\w.+-]+:)(?<!\w:)/gi;
+const URL_OR_MARKUP =
+  /(https?:\/\/[\w./?=&%#:+-]*[a-z0-9/])|\x60|(?<![a-z0-9])[*_]|[*_](?![a-z0-9])|~(?=~|$)|(?<=~|^)~|(?<=\]|^)\((?=\S*:)|(?<=\])\(|:(?=[\w.+-]+:)(?<!\w:)/gi;
 
 /** @typedef {{text: string, bold?: boolean, italic?: boolean, strike?: boolean, code?: boolean, address?: string}} Run */
 
@@ -18,7 +19,9 @@ export function linkTo(label, address) {
 
 /** A code block, with a fence that the code does not contain. @param {string} code */
 export function fenced(code) {
-  const fence = BACKTICK.repeat((code.match(/\x60+/g) ?? []).reduce((longest, run) => Math.max(longest, run.length + 1), 3));
+  const fence = BACKTICK.repeat(
+    (code.match(/\x60+/g) ?? []).reduce((longest, run) => Math.max(longest, run.length + 1), 3),
+  );
   return code === '' ? '' : [fence, code, fence].join('\n');
 }
 
@@ -84,7 +87,8 @@ function aroundCore(text, write) {
 function linked(runs) {
   const [{ address = '' }, label] = [runs[0], textOf(runs).trim()];
   const parts = groups(runs, signsOf).map(emphasized);
-  if (label === '' || [label, `${label}/`, `mailto:${label}`].includes(address) || linkTo('', address) === null) return parts;
+  if (label === '' || [label, `${label}/`, `mailto:${label}`].includes(address) || linkTo('', address) === null)
+    return parts;
   return [{ text: aroundCore(joined(parts), (core) => linkTo(core, address) ?? core), isMarked: true }];
 }
 
@@ -93,13 +97,21 @@ function emphasized(runs) {
   const text = textOf(runs);
   const code = runs[0].code && !text.includes(BACKTICK);
   const signs = signsOf({ ...runs[0], code });
-  const escaped = (/** @type {string} */ core) => (code ? core : core.replace(URL_OR_MARKUP, (sign, url) => url ?? ESCAPE + sign));
-  const end = (/** @type {string} */ core) => (signs !== '' && !code && /(?::\/\/|www\.)\S*$|[^\p{L}\p{N}.,:!?]$/u.test(core) ? BOUNDARY : '');
-  return { text: aroundCore(text, (core) => signs + escaped(core) + end(core) + [...signs].reverse().join('')), isMarked: signs !== '' && text.trim() !== '' };
+  const escaped = (/** @type {string} */ core) =>
+    code ? core : core.replace(URL_OR_MARKUP, (sign, url) => url ?? ESCAPE + sign);
+  const end = (/** @type {string} */ core) =>
+    signs !== '' && !code && /(?::\/\/|www\.)\S*$|[^\p{L}\p{N}.,:!?]$/u.test(core) ? BOUNDARY : '';
+  return {
+    text: aroundCore(text, (core) => signs + escaped(core) + end(core) + [...signs].reverse().join('')),
+    isMarked: signs !== '' && text.trim() !== '',
+  };
 }
 
 /** @param {Part[]} parts */
 function joined(parts) {
-  const touches = (/** @type {Part} */ left, /** @type {Part} */ right) => (left.isMarked || right.isMarked) && /\S$/.test(left.text) && !/^(?:\s|[.,;:!?](?:\s|$))/.test(right.text);
-  return parts.map((part, index) => (index > 0 && touches(parts[index - 1], part) ? BOUNDARY : '') + part.text).join('');
+  const touches = (/** @type {Part} */ left, /** @type {Part} */ right) =>
+    (left.isMarked || right.isMarked) && /\S$/.test(left.text) && !/^(?:\s|[.,;:!?](?:\s|$))/.test(right.text);
+  return parts
+    .map((part, index) => (index > 0 && touches(parts[index - 1], part) ? BOUNDARY : '') + part.text)
+    .join('');
 }

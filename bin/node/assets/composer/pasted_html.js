@@ -7,7 +7,8 @@ import { ESCAPE, escapeLineStart, fenced, inlineMarkdown } from './markdown_writ
 /** @typedef {import('./markdown_writer.js').Run} Run */
 /** What a text inherits from its elements. @typedef {Omit<Run, 'text'> & {space: string, isHeader?: boolean, depth: number}} Style */
 
-const BLOCKS = /^(?:address|article|aside|blockquote|caption|center|dd|details|div|dl|dt|fieldset|figcaption|figure|footer|form|h[1-6]|header|hr|legend|li|main|nav|ol|p|pre|section|summary|table|tr|ul)$/;
+const BLOCKS =
+  /^(?:address|article|aside|blockquote|caption|center|dd|details|div|dl|dt|fieldset|figcaption|figure|footer|form|h[1-6]|header|hr|legend|li|main|nav|ol|p|pre|section|summary|table|tr|ul)$/;
 const IGNORED = /^(?:head|noscript|script|style|template|title)$/;
 /** Larger or deeper HTML, and a table with more cells, is pasted as plain text. */
 export const HTML_CHARS_MAX = 1 << 20;
@@ -30,8 +31,13 @@ class Unsupported extends Error {}
 export function markdownOf(html) {
   if (html.length > HTML_CHARS_MAX) return null;
   // The content security policy reports inline styles and event handlers even here.
-  const unstyled = html.replace(/<base\b/gi, '<meta').replace(/(<\/?)style\b/gi, '$1template').replace(/<[^<>]*>/g, (tag) => tag.replace(/\s(style|on\w+)=/gi, ' data-$1='));
-  policy ??= /** @type {any} */ (globalThis).trustedTypes?.createPolicy('clipboard', { createHTML: (/** @type {string} */ text) => text });
+  const unstyled = html
+    .replace(/<base\b/gi, '<meta')
+    .replace(/(<\/?)style\b/gi, '$1template')
+    .replace(/<[^<>]*>/g, (tag) => tag.replace(/\s(style|on\w+)=/gi, ' data-$1='));
+  policy ??= /** @type {any} */ (globalThis).trustedTypes?.createPolicy('clipboard', {
+    createHTML: (/** @type {string} */ text) => text,
+  });
   const { body } = new DOMParser().parseFromString(policy?.createHTML(unstyled) ?? unstyled, 'text/html');
   // Code editors and terminals copy their colors, and their spaces matter.
   if (/white-space: *pre *(;|$)/.test(body.querySelector('div')?.dataset.style ?? '')) return null;
@@ -81,7 +87,9 @@ class Converter {
     const keepsLines = /^(?:pre|break)/.test(style.space);
     for (const [index, line] of (keepsLines ? data.split('\n') : [data]).entries()) {
       if (index > 0) this.endLine(true);
-      const collapsed = line.replace(/[ \t\r\n]+/g, ' ').replace(/^ /, (this.runs.at(-1)?.text ?? ' ').endsWith(' ') ? '' : ' ');
+      const collapsed = line
+        .replace(/[ \t\r\n]+/g, ' ')
+        .replace(/^ /, (this.runs.at(-1)?.text ?? ' ').endsWith(' ') ? '' : ' ');
       const text = keepsLines && !/line|breaks/.test(style.space) ? line : collapsed;
       if (text !== '') this.runs.push({ ...style, text: text.replaceAll('\u00a0', ' ') });
     }
@@ -96,7 +104,9 @@ class Converter {
     } else if (plain.trim() !== '') {
       const { markdown, hasMarkup } = inlineMarkdown(runs);
       this.hasMarkup ||= hasMarkup || this.markers.length > 0;
-      this.lines.push(this.markers.map(({ next }) => next).join('') + (this.target === 'cell' ? markdown : escapeLineStart(markdown)));
+      this.lines.push(
+        this.markers.map(({ next }) => next).join('') + (this.target === 'cell' ? markdown : escapeLineStart(markdown)),
+      );
       for (const marker of this.markers) marker.next = marker.later;
     } else if (mayBeEmpty) {
       this.blankLine();
@@ -114,7 +124,8 @@ class Converter {
     if (name === 'br') return this.endLine(true);
     if (name === 'img') return this.text(element.getAttribute('alt') ?? '', style);
     if (element.matches('input[type="checkbox"]')) return this.checkbox(element.hasAttribute('checked'), style);
-    if ((name === 'sup' || name === 'sub') && !NO_EXPONENT.test(element.textContent?.trim() ?? '')) return this.script(name, element.textContent?.trim() ?? '', style);
+    if ((name === 'sup' || name === 'sub') && !NO_EXPONENT.test(element.textContent?.trim() ?? ''))
+      return this.script(name, element.textContent?.trim() ?? '', style);
     const isBlock = display ? /^(?:block|flex|grid|list-item|table|table-row)$/.test(display) : BLOCKS.test(name);
     if (isBlock) this.endLine();
     if (isBlock && this.target !== 'code') this.block(element, style);
@@ -176,7 +187,10 @@ class Converter {
   script(name, text, style) {
     const digits = [...text].map((char) => SCRIPTS[name][SCRIPTS.plain.indexOf(char)]);
     this.hasMarkup = true;
-    this.text(digits.every(Boolean) ? digits.join('') : `${name === 'sup' ? '^' : '_'}${text.length > 1 ? `(${text})` : text}`, style);
+    this.text(
+      digits.every(Boolean) ? digits.join('') : `${name === 'sup' ? '^' : '_'}${text.length > 1 ? `(${text})` : text}`,
+      style,
+    );
   }
 
   /** @param {boolean} isChecked @param {Style} style */
@@ -194,8 +208,13 @@ class Converter {
     const width = Math.max(...rows.map((cells) => cells.length));
     // Sites show code with a row for each line.
     if (rows.every((cells) => cells.filter(Boolean).length < 2)) throw new Unsupported();
-    const line = (/** @type {string[]} */ cells) => `| ${Array.from({ length: width }, (_, index) => cells[index] ?? '').join(' | ')} |`;
-    this.standalone([...(this.lines.at(-1) === '' ? [] : ['']), ...[rows[0], Array(width).fill('---'), ...rows.slice(1)].map(line), '']);
+    const line = (/** @type {string[]} */ cells) =>
+      `| ${Array.from({ length: width }, (_, index) => cells[index] ?? '').join(' | ')} |`;
+    this.standalone([
+      ...(this.lines.at(-1) === '' ? [] : ['']),
+      ...[rows[0], Array(width).fill('---'), ...rows.slice(1)].map(line),
+      '',
+    ]);
   }
 }
 
@@ -212,9 +231,14 @@ function gridOf(table, style) {
     let left = 0;
     for (const cell of row.cells) {
       while (grid[top][left] !== undefined) left += 1;
-      const [text = '', ...more] = new Converter('cell').convert(cell, styleOf(cell, styleOf(row, style))).filter(Boolean);
-      if (more.length > 0 || /^\s/.test(text) || (left + cell.colSpan) * rows.length > CELLS_MAX) throw new Unsupported();
-      const covered = grid.slice(top, top + (cell.rowSpan || rows.length)).filter((_, down) => rows[top + down].parentNode === row.parentNode);
+      const [text = '', ...more] = new Converter('cell')
+        .convert(cell, styleOf(cell, styleOf(row, style)))
+        .filter(Boolean);
+      if (more.length > 0 || /^\s/.test(text) || (left + cell.colSpan) * rows.length > CELLS_MAX)
+        throw new Unsupported();
+      const covered = grid
+        .slice(top, top + (cell.rowSpan || rows.length))
+        .filter((_, down) => rows[top + down].parentNode === row.parentNode);
       for (const cells of covered) for (let right = 0; right < cell.colSpan; right += 1) cells[left + right] = '';
       grid[top][left] = text.replaceAll('|', `${ESCAPE}|`);
     }
@@ -237,9 +261,13 @@ function styleOf(element, outer) {
     depth: outer.depth + 1,
     isHeader,
     space: property(element, 'white-space(?:-collapse)?') ?? (name === 'pre' ? 'pre' : outer.space),
-    bold: !isHeader && (weight ? weight === 'bold' || Number(weight) >= 600 : outer.bold || /^(?:b|strong)$/.test(name)),
+    bold:
+      !isHeader && (weight ? weight === 'bold' || Number(weight) >= 600 : outer.bold || /^(?:b|strong)$/.test(name)),
     italic: outer.italic || /^(?:i|em)$/.test(name) || property(element, 'font-style') === 'italic',
-    strike: outer.strike || /^(?:s|del|strike)$/.test(name) || property(element, 'text-decoration(?:-line)?')?.includes('line-through'),
+    strike:
+      outer.strike ||
+      /^(?:s|del|strike)$/.test(name) ||
+      property(element, 'text-decoration(?:-line)?')?.includes('line-through'),
     code: outer.code || name === 'code',
     address: (name === 'a' && element.getAttribute('href')) || outer.address,
   };

@@ -13,7 +13,8 @@ const COOKIE_PATHS = ['/v1/ldap/login', '/v1/login', '/v1/register', '/v1/reset'
 export function cookieUrl(own, node, path) {
   if (!COOKIE_PATHS.includes(path)) return null;
   const [page, url] = [new URL(own), new URL(node + path)];
-  if (page.protocol === 'http:' && page.hostname === 'localhost' && url.hostname === '127.0.0.1') url.hostname = page.hostname;
+  if (page.protocol === 'http:' && page.hostname === 'localhost' && url.hostname === '127.0.0.1')
+    url.hostname = page.hostname;
   // The cookie is never sent over a network without TLS.
   const isSafe = page.protocol === 'https:' || ['localhost', '127.0.0.1', '[::1]'].includes(page.hostname);
   return isSafe && url.hostname === page.hostname ? url.href : null;

@@ -42,7 +42,9 @@ function onMembers(app, { conversation, joined, count }) {
   app.members_version += 1;
   const channel = app.channels.get(conversation);
   if (channel) channel.members = count;
-  app.not_notified = app.not_notified.filter((note) => note.conversation !== conversation || !joined.includes(note.name));
+  app.not_notified = app.not_notified.filter(
+    (note) => note.conversation !== conversation || !joined.includes(note.name),
+  );
 }
 
 /**

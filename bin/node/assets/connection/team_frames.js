@@ -17,5 +17,6 @@ export function applyTeamFrame(app, frame) {
   if (frame.type === 'resync') onResync(app);
   if (frame.type === 'preference') app.kept.told(frame);
   // The view trims the open conversation, around what the user looks at.
-  if (frame.type === 'message' && frame.message.conversation !== app.route.label) trimMessages(app.store.conversation(frame.message.conversation));
+  if (frame.type === 'message' && frame.message.conversation !== app.route.label)
+    trimMessages(app.store.conversation(frame.message.conversation));
 }

@@ -59,8 +59,13 @@ export class Email {
     if (!kept.is_there) return;
     if (!auth.setup) await auth.loadSetup();
     if (app.kept !== kept || !this.isAvailable) return;
-    const wanted = [{ key: 'language', value: language() }, { key: 'utc-offset', value: String(utcOffset()) }, nextClockChange(app.clock.now())];
+    const wanted = [
+      { key: 'language', value: language() },
+      { key: 'utc-offset', value: String(utcOffset()) },
+      nextClockChange(app.clock.now()),
+    ];
     // The next call retries a failure.
-    for (const { key, value } of wanted) if ((kept.items.get(key) ?? '') !== value) kept.put(key, value).catch(() => {});
+    for (const { key, value } of wanted)
+      if ((kept.items.get(key) ?? '') !== value) kept.put(key, value).catch(() => {});
   }
 }

@@ -16,12 +16,20 @@ const ADDRESS_CHARS_MAX = 254;
  * @param {Record<string, any>} [attributes]
  */
 export function addressInput(attributes) {
-  return input('email', { inputmode: 'email', maxlength: ADDRESS_CHARS_MAX, 'data-testid': 'email-address', ...attributes });
+  return input('email', {
+    inputmode: 'email',
+    maxlength: ADDRESS_CHARS_MAX,
+    'data-testid': 'email-address',
+    ...attributes,
+  });
 }
 
 /** Asks for a password-reset link. @param {App} app */
 export function openResetRequest(app) {
-  const fields = [h('p', {}, t('email.reset.text')), field(t('email.address'), addressInput({ autocomplete: 'email' }))];
+  const fields = [
+    h('p', {}, t('email.reset.text')),
+    field(t('email.address'), addressInput({ autocomplete: 'email' })),
+  ];
   openForm({ title: t('team.reset'), action: t('email.reset.act') }, fields, async ({ email }) => {
     await app.api.call('POST', '/v1/reset/request', { email }, { open: true });
     return () => inform(t('email.check'), t('email.reset.done', { email: visible(email) }));
@@ -31,19 +39,40 @@ export function openResetRequest(app) {
 /** @param {App} app */
 export function setAddress(app) {
   const address = addressInput({ autocomplete: 'email', value: app.email.status?.unconfirmed });
-  const reauthentication = new Reauthentication(app, 'email-set', { save: () => ({ email: address.value }), restore: ({ email }) => (address.value = email) });
+  const reauthentication = new Reauthentication(app, 'email-set', {
+    save: () => ({ email: address.value }),
+    restore: ({ email }) => (address.value = email),
+  });
   // The invite's address is not filled in, because an admin may have mailed it to themselves.
   const isInvited = app.email.status?.invited === true;
-  const content = [field(t('email.address'), address, t(isInvited ? 'email.invited.text' : 'email.set.text')), reauthentication.element];
-  const form = { name: 'email-set', title: t('email.address'), action: t(isInvited ? 'email.add' : 'email.set.act'), content, reauthentication };
-  return askInDialog(app, form, () => app.email.change('PUT', { email: address.value.trim(), password: reauthentication.password }));
+  const content = [
+    field(t('email.address'), address, t(isInvited ? 'email.invited.text' : 'email.set.text')),
+    reauthentication.element,
+  ];
+  const form = {
+    name: 'email-set',
+    title: t('email.address'),
+    action: t(isInvited ? 'email.add' : 'email.set.act'),
+    content,
+    reauthentication,
+  };
+  return askInDialog(app, form, () =>
+    app.email.change('PUT', { email: address.value.trim(), password: reauthentication.password }),
+  );
 }
 
 /** @param {App} app */
 export function removeAddress(app) {
   const reauthentication = new Reauthentication(app, 'email-remove');
   const content = [h('p', {}, t('email.remove.text')), reauthentication.element];
-  const form = { name: 'email-remove', title: t('email.remove.ask'), action: t('email.remove'), isDangerous: true, content, reauthentication };
+  const form = {
+    name: 'email-remove',
+    title: t('email.remove.ask'),
+    action: t('email.remove'),
+    isDangerous: true,
+    content,
+    reauthentication,
+  };
   return askInDialog(app, form, () => app.email.change('DELETE', { password: reauthentication.password }));
 }
 
@@ -58,11 +87,27 @@ export class EmailSettings {
     this.set = button('email-set', '', () => setAddress(app));
     this.remove = button('email-remove', t('email.remove'), () => removeAddress(app));
     const row = h('div', { class: 'choice' }, this.current, h('div', { class: 'acts' }, this.set, this.remove));
-    this.address = h('div', { class: 'panel email-panel', 'data-testid': 'email-settings' }, h('h2', {}, t('email.address')), h('p', { class: 'muted' }, t('email.address.text')), row, this.pending);
+    this.address = h(
+      'div',
+      { class: 'panel email-panel', 'data-testid': 'email-settings' },
+      h('h2', {}, t('email.address')),
+      h('p', { class: 'muted' }, t('email.address.text')),
+      row,
+      this.pending,
+    );
     this.isSaving = false;
-    this.box = h('input', { type: 'checkbox', 'data-testid': 'email-notifications', onchange: () => this.saveSwitch() });
+    this.box = h('input', {
+      type: 'checkbox',
+      'data-testid': 'email-notifications',
+      onchange: () => this.saveSwitch(),
+    });
     this.note = h('small', { class: 'muted' });
-    this.notifications = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('email.notifications')), this.note), this.box);
+    this.notifications = h(
+      'label',
+      { class: 'panel choice' },
+      h('span', {}, h('b', {}, t('email.notifications')), this.note),
+      this.box,
+    );
   }
 
   /** Makes the next update reload, and removes the addresses from the document. */
@@ -80,7 +125,10 @@ export class EmailSettings {
     for (const element of [this.address, this.notifications]) show(element, isAvailable && status !== null);
     const { email, unconfirmed, directory_email, notifications } = status ?? {};
     const recipient = email ?? directory_email;
-    say(this.current, email ? visible(email) : recipient ? t('email.directory', { email: visible(recipient) }) : t('email.none'));
+    say(
+      this.current,
+      email ? visible(email) : recipient ? t('email.directory', { email: visible(recipient) }) : t('email.none'),
+    );
     say(this.set, t(email || unconfirmed ? 'email.change' : 'email.add'));
     show(this.remove, Boolean(email || unconfirmed));
     say(this.pending, unconfirmed ? t('email.pending', { email: visible(unconfirmed) }) : '');
@@ -119,7 +167,10 @@ export class MailLinkDialog {
     const isUnsubscribe = kind === 'unsubscribe';
     if (app.screen !== 'main' && !(isUnsubscribe && app.screen === 'sign')) return;
     this.token = token;
-    const [title, text] = [t(`email.link.${kind}`), h('p', {}, t(`email.link.${kind}.text`, { name: app.store.me?.name }))];
+    const [title, text] = [
+      t(`email.link.${kind}`),
+      h('p', {}, t(`email.link.${kind}.text`, { name: app.store.me?.name })),
+    ];
     const element = openForm({ title, action: t(`email.link.${kind}.act`) }, [text], async () => {
       if (isUnsubscribe) await app.api.call('POST', `/v1/email/unsubscribe/${token}`, undefined, { open: true });
       else await app.email.change('POST', { token }, '/confirm');

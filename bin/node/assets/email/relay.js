@@ -20,7 +20,14 @@ export class RelayPanel {
     this.failed = h('ul', { class: 'problem', 'data-testid': 'relay-failed' });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'relay-error' });
     const onsubmit = (/** @type {Event} */ event) => this.test(event);
-    const content = [h('b', {}, t('relay.title')), this.status, this.failed, h('div', { class: 'inline-form' }, this.address, this.button), this.done, this.error];
+    const content = [
+      h('b', {}, t('relay.title')),
+      this.status,
+      this.failed,
+      h('div', { class: 'inline-form' }, this.address, this.button),
+      this.done,
+      this.error,
+    ];
     this.element = h('form', { class: 'panel email-panel', hidden: true, onsubmit }, ...content);
   }
 
@@ -36,9 +43,22 @@ export class RelayPanel {
     show(this.element, status?.configured === true);
     if (!status?.configured) return;
     const { from, waiting, error, failed = [] } = status;
-    this.failed.replaceChildren(...failed.map((/** @type {object} */ mail) => h('li', {}, visible(t('problem.unsent', mail)))));
+    this.failed.replaceChildren(
+      ...failed.map((/** @type {object} */ mail) => h('li', {}, visible(t('problem.unsent', mail)))),
+    );
     show(this.failed, failed.length > 0);
-    say(this.status, visible([t('relay.from', { from }), waiting > 0 && t('relay.waiting', { n: waiting }), error && t('relay.error', { error })].filter(Boolean).join(' \u00b7 ')));
+    say(
+      this.status,
+      visible(
+        [
+          t('relay.from', { from }),
+          waiting > 0 && t('relay.waiting', { n: waiting }),
+          error && t('relay.error', { error }),
+        ]
+          .filter(Boolean)
+          .join(' \u00b7 '),
+      ),
+    );
   }
 
   /** The request is not retried: its status 502 is the relay's response. @param {Event} event */
@@ -48,7 +68,9 @@ export class RelayPanel {
     const email = this.address.value.trim();
     this.button.disabled = true;
     this.report(t('moment'), null);
-    const response = await api.attempt(nodes.current, 'POST', '/v1/admin/email/test', { email }, ids.next(), { try_ms: TEST_TIMEOUT_MS });
+    const response = await api.attempt(nodes.current, 'POST', '/v1/admin/email/test', { email }, ids.next(), {
+      try_ms: TEST_TIMEOUT_MS,
+    });
     this.button.disabled = false;
     if (response instanceof ApiError) this.report('', response);
     else this.report(t('relay.sent', { email: visible(email) }), null);

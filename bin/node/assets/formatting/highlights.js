@@ -22,10 +22,12 @@ export class Highlights {
   of({ id, text }) {
     const known = this.cached.get(id);
     if (known?.text === text) return known.blocks;
-    const blocks = this.last.then(() => this.fetch(id)).catch(() => {
-      this.cached.delete(id);
-      return [];
-    });
+    const blocks = this.last
+      .then(() => this.fetch(id))
+      .catch(() => {
+        this.cached.delete(id);
+        return [];
+      });
     this.last = blocks;
     this.cached.set(id, { text, blocks });
     if (this.cached.size > CACHED_MAX) this.cached.delete(this.cached.keys().next().value ?? id);

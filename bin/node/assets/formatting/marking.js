@@ -30,10 +30,21 @@ export function markKeywords(element, list) {
  * @returns {HTMLElement}
  */
 export function gist(app, message) {
-  const element = h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name))));
+  const element = h(
+    'span',
+    { class: 'gist', dir: 'auto' },
+    visible(inLine(message, (name) => app.people.called(name))),
+  );
   if (app.store.isCall(message)) {
-    const names = [app.people.called(app.store.me?.name ?? ''), ...(message.groups ?? []), ...(message.mentions.includes('all') ? ['all', 'channel', 'everyone'] : [])];
-    mark(element, (text) => patternRanges(compile(names.map((name) => `@${visible(name)}`).join()), text), { class: 'mention', 'data-testid': 'mention' });
+    const names = [
+      app.people.called(app.store.me?.name ?? ''),
+      ...(message.groups ?? []),
+      ...(message.mentions.includes('all') ? ['all', 'channel', 'everyone'] : []),
+    ];
+    mark(element, (text) => patternRanges(compile(names.map((name) => `@${visible(name)}`).join()), text), {
+      class: 'mention',
+      'data-testid': 'mention',
+    });
   }
   return markKeywords(element, keywordsFor(app, message));
 }
@@ -60,7 +71,9 @@ function mark(element, find, attributes) {
   }
   // Going backwards keeps the offsets valid: a node only loses its end.
   for (const [from, to] of find(text).reverse()) {
-    for (const { node, start } of nodes.filter((it) => Math.max(from, it.start) < Math.min(to, it.start + it.node.length))) {
+    for (const { node, start } of nodes.filter(
+      (it) => Math.max(from, it.start) < Math.min(to, it.start + it.node.length),
+    )) {
       const range = new Range();
       range.setStart(node, Math.max(0, from - start));
       range.setEnd(node, Math.min(node.length, to - start));

@@ -15,9 +15,11 @@ export const ALL = ['all', 'here', 'channel', 'everyone'];
 
 const SUMMARY_CHARS_MAX = 200;
 const LARGE_EMOJI_MAX = 3;
-const EMOJI = /^\s*(?:(?:\p{RI}{2}|[0-9#*]\ufe0f?\u20e3|(?:\p{Emoji_Presentation}|\p{Extended_Pictographic}(?=\ufe0f|\p{EMod}))(?:\ufe0f|\p{EMod})?(?:[\u{e0020}-\u{e007f}]+|(?:\u200d\p{Extended_Pictographic}(?:\ufe0f|\p{EMod})?)*))\s*){1,3}$/u;
+const EMOJI =
+  /^\s*(?:(?:\p{RI}{2}|[0-9#*]\ufe0f?\u20e3|(?:\p{Emoji_Presentation}|\p{Extended_Pictographic}(?=\ufe0f|\p{EMod}))(?:\ufe0f|\p{EMod})?(?:[\u{e0020}-\u{e007f}]+|(?:\u200d\p{Extended_Pictographic}(?:\ufe0f|\p{EMod})?)*))\s*){1,3}$/u;
 /** The routes that accept `format=rich` and whose messages the web client shows. */
-const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/(?:saved|reactions)|search|threads|mentions|keyword-matches)(?:\?|$)/;
+const MESSAGE_ROUTES =
+  /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/(?:saved|reactions)|search|threads|mentions|keyword-matches)(?:\?|$)/;
 
 /**
  * Adds `format=rich` to the path of a request for messages.
@@ -59,7 +61,13 @@ export function visibleText(nodes, called) {
  * @param {(name: string) => string} [called] returns the display name for a mention
  */
 export function inLine(message, called = (name) => name) {
-  const text = visibleText(treeOf(message), called).split('\n').map((line) => line.replace(/\s+/g, ' ').trim()).filter(Boolean).join(' \u00b7 ').replaceAll(': \u00b7', ':').slice(0, SUMMARY_CHARS_MAX);
+  const text = visibleText(treeOf(message), called)
+    .split('\n')
+    .map((line) => line.replace(/\s+/g, ' ').trim())
+    .filter(Boolean)
+    .join(' \u00b7 ')
+    .replaceAll(': \u00b7', ':')
+    .slice(0, SUMMARY_CHARS_MAX);
   return text || (message.files ?? []).map(({ name }) => name).join(', ');
 }
 
@@ -71,7 +79,8 @@ export function inLine(message, called = (name) => name) {
 export function isOnlyEmoji(nodes, isCustom) {
   const [{ type, children = [] }, ...others] = nodes;
   if (type !== 'paragraph' || others.length > 0 || children.length > 2 * LARGE_EMOJI_MAX + 1) return false;
-  const isEmoji = (/** @type {RichNode} */ node) => node.type === 'emoji' && (node.value !== undefined || isCustom(node.text ?? ''));
+  const isEmoji = (/** @type {RichNode} */ node) =>
+    node.type === 'emoji' && (node.value !== undefined || isCustom(node.text ?? ''));
   const text = children.map((node) => (isEmoji(node) ? '\u{1f389}' : (node.text ?? 'x'))).join('');
   return text.length < 120 && EMOJI.test(text);
 }

@@ -145,7 +145,10 @@ function mention(text, name, { app, me, groups }) {
   const called = name === 'all' ? name : app.people.called(name);
   // The text may have a former name.
   const isAsTyped = name === 'all' || text.normalize('NFKC').toLowerCase() === `@${name}`;
-  const label = isAsTyped && called === name ? [text] : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
+  const label =
+    isAsTyped && called === name
+      ? [text]
+      : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
   if (name !== me && name !== 'all') return h('span', { class: 'name', 'data-profile': name }, ...label);
   return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': name !== 'all' && name }, ...label);
 }
@@ -168,7 +171,14 @@ function link({ text = '', value = '', children }, context) {
   const fragment = ownFragment(context.app, url.href);
   if (fragment) return h('a', { href: fragment }, ...label);
   const target = { href: url.href, rel: 'noreferrer noopener', target: '_blank' };
-  if (!children && isCallLink(context.app, value)) return h('a', { ...target, class: 'button call-link', title: url.href, 'data-testid': 'call-link' }, markup(text), icon('call', 16), drawn('', t('call.link')));
+  if (!children && isCallLink(context.app, value))
+    return h(
+      'a',
+      { ...target, class: 'button call-link', title: url.href, 'data-testid': 'call-link' },
+      markup(text),
+      icon('call', 16),
+      drawn('', t('call.link')),
+    );
   const anchor = h('a', target, ...label);
   if (!children) return anchor;
   // The browser's own reading of the URL, so that the label cannot disguise where a click leads.
@@ -189,13 +199,23 @@ export function parseUrl(text) {
 /** @param {RichNode} node @param {Context} context */
 function listItem({ value, checked, children = [] }, context) {
   const isTask = checked !== undefined;
-  const box = isTask && h('span', { class: 'task', role: 'img', 'aria-label': t(checked ? 'task.done' : 'task.open') }, checked && icon('check', 12));
+  const box =
+    isTask &&
+    h(
+      'span',
+      { class: 'task', role: 'img', 'aria-label': t(checked ? 'task.done' : 'task.open') },
+      checked && icon('check', 12),
+    );
   const kind = value ? 'counted' : isTask ? 'checklist' : null;
   const [first, ...rest] = children;
   const at = value && first?.type === 'markup' ? (first.text ?? '').indexOf(value) : -1;
   if (!value || at < 0) return h('li', { class: kind }, box, ...renderAll(children, context));
   // The number is the one part of the marker that is shown as typed.
-  const marker = [markup(first.text?.slice(0, at)), h('span', { class: 'number' }, value), markup(first.text?.slice(at + value.length))];
+  const marker = [
+    markup(first.text?.slice(0, at)),
+    h('span', { class: 'number' }, value),
+    markup(first.text?.slice(at + value.length)),
+  ];
   return h('li', { class: kind }, ...marker, box, ...renderAll(rest, context));
 }
 
@@ -205,7 +225,12 @@ function table({ children = [] }, context) {
   /** @param {RichNode} row */
   const renderRow = (row) => {
     /** @param {RichNode} cell */
-    const renderCell = (cell) => h(row === header ? 'th' : 'td', { class: cell.value && `align-${cell.value}` }, ...renderAll(cell.children, context));
+    const renderCell = (cell) =>
+      h(
+        row === header ? 'th' : 'td',
+        { class: cell.value && `align-${cell.value}` },
+        ...renderAll(cell.children, context),
+      );
     return h('tr', {}, ...renderBlocks(row.children, context, renderCell));
   };
   // It can be wider than the message, and a keyboard scrolls only what it can focus.
@@ -216,7 +241,17 @@ function table({ children = [] }, context) {
 function codeBlock({ value, children = [] }) {
   const code = children.find(({ type }) => type === 'text')?.text ?? '';
   const [open, close] = children.filter(({ type }) => type === 'markup').map(({ text }) => markup(text));
-  const copy = h('button', { type: 'button', class: 'icon-button copy', 'aria-label': t('code.copy'), title: t('code.copy'), 'data-testid': 'copy-code' }, icon('copy', 16));
+  const copy = h(
+    'button',
+    {
+      type: 'button',
+      class: 'icon-button copy',
+      'aria-label': t('code.copy'),
+      title: t('code.copy'),
+      'data-testid': 'copy-code',
+    },
+    icon('copy', 16),
+  );
   copy.addEventListener('click', async () => {
     if (!(await toClipboard(harmless(code)))) return;
     copy.replaceChildren(icon('check', 16));
@@ -235,7 +270,9 @@ function colour(element, blocks) {
     const tokens = (blocks[index] ?? []).map((token) => ({ ...token, text: harmless(token.text) }));
     // The message may have been edited since the request.
     if (tokens.map(({ text }) => text).join('') !== code.textContent) return;
-    code.replaceChildren(...tokens.map((token) => (token.class ? h('span', { class: `token-${token.class}` }, token.text) : token.text)));
+    code.replaceChildren(
+      ...tokens.map((token) => (token.class ? h('span', { class: `token-${token.class}` }, token.text) : token.text)),
+    );
   });
 }
 

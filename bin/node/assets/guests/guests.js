@@ -39,7 +39,10 @@ export class Guests {
    * @param {{name: string | undefined, role: string}} user
    */
   learnRole({ name, role }) {
-    const { store: { me }, team } = this.app;
+    const {
+      store: { me },
+      team,
+    } = this.app;
     if (!me || me.name !== name) return;
     if ((role === 'guest') === team.is_guest) me.role = role;
     else this.restart();
@@ -76,13 +79,17 @@ export class Guests {
     if (this.app.screen !== 'main') return;
     if (team.is_guest) {
       // Somebody who shares no channel with a guest becomes visible by sending them a direct message.
-      const isFromStranger = type === 'message' && frame.message.conversation.startsWith('@') && !people.isListed(frame.message.conversation);
+      const isFromStranger =
+        type === 'message' &&
+        frame.message.conversation.startsWith('@') &&
+        !people.isListed(frame.message.conversation);
       if (isMembership || isFromStranger || type === 'channel_deleted') this.loadPeople();
     } else if (route.label?.startsWith('#')) {
       // Other channels are loaded again when they are opened.
       const moved = isMembership && conversation === route.label ? (frame.joined ?? [frame.user]) : [];
       const mayBeGuest = (/** @type {string} */ name) => people.isGuest(name) || !people.isListed(name);
-      const concernsGuest = (/** @type {{name: string, role: string}} */ { name, role }) => role === 'guest' || people.isGuest(name);
+      const concernsGuest = (/** @type {{name: string, role: string}} */ { name, role }) =>
+        role === 'guest' || people.isGuest(name);
       const isGuestDeleted = type === 'account' && people.isGuest(frame.user);
       if (moved.some(mayBeGuest) || changed.some(concernsGuest) || isGuestDeleted) histories.learnChannel(route.label);
     }

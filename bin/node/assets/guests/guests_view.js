@@ -16,7 +16,12 @@ export class GuestNote {
   constructor(app) {
     this.app = app;
     this.text = h('span');
-    this.element = h('p', { class: 'guest-note', 'data-testid': 'has-guests', hidden: true }, icon('eye', 16), this.text);
+    this.element = h(
+      'p',
+      { class: 'guest-note', 'data-testid': 'has-guests', hidden: true },
+      icon('eye', 16),
+      this.text,
+    );
   }
 
   /** @param {string} label */
@@ -44,7 +49,11 @@ export function endOf(day) {
 export function endField({ clock }, until) {
   const [now, end] = [clock.now(), Date.parse(until ?? '')];
   const range = { min: dayOf(now), max: dayOf(now + DAYS_AHEAD_MAX * DAY_MS), value: end > now && dayOf(end) };
-  return field(t('guest.end.label'), input('day', { type: 'date', required: false, 'data-testid': 'guest-end', ...range }), t('guest.end.note'));
+  return field(
+    t('guest.end.label'),
+    input('day', { type: 'date', required: false, 'data-testid': 'guest-end', ...range }),
+    t('guest.end.note'),
+  );
 }
 
 /**
@@ -55,8 +64,12 @@ export function endField({ clock }, until) {
  * @param {boolean} [unsuspends] whether the same request unsuspends the guest
  */
 export function openGuestEnd(app, { name, until }, onChange, unsuspends = false) {
-  openForm({ title: t('guest.end.title', { name }), action: t(unsuspends ? 'team.readmit' : 'channel.save') }, [endField(app, until)], async ({ day }) => {
-    await app.team.change(name, { until: endOf(day) ?? 'never', ...(unsuspends && { suspended: false }) });
-    onChange();
-  });
+  openForm(
+    { title: t('guest.end.title', { name }), action: t(unsuspends ? 'team.readmit' : 'channel.save') },
+    [endField(app, until)],
+    async ({ day }) => {
+      await app.team.change(name, { until: endOf(day) ?? 'never', ...(unsuspends && { suspended: false }) });
+      onChange();
+    },
+  );
 }

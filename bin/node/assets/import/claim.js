@@ -25,9 +25,19 @@ export function signInError(app, error) {
  * @param {App} app
  */
 export function openClaimed(app) {
-  const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'claimed-done', onclick: () => element.close() }, t('claim.done.act'));
+  const done = h(
+    'button',
+    { type: 'button', class: 'primary', 'data-testid': 'claimed-done', onclick: () => element.close() },
+    t('claim.done.act'),
+  );
   const name = h('p', { class: 'claimed-name', 'data-testid': 'claimed-name' }, app.store.me?.name);
-  const element = dialog('claimed-dialog', t('claim.done'), h('p', {}, t('claim.done.text')), name, h('div', { class: 'dialog-foot' }, done));
+  const element = dialog(
+    'claimed-dialog',
+    t('claim.done'),
+    h('p', {}, t('claim.done.text')),
+    name,
+    h('div', { class: 'dialog-foot' }, done),
+  );
   done.focus();
 }
 
@@ -37,7 +47,10 @@ export function openClaimed(app) {
  * @param {string} name
  */
 export async function openClaimLink(app, name) {
-  const choice = await choose({ title: t('claim.link.ask', { name }), text: t('claim.link.text'), act: t('claim.link.act') }, app.email.isAvailable ? t('email.claim') : '');
+  const choice = await choose(
+    { title: t('claim.link.ask', { name }), text: t('claim.link.text'), act: t('claim.link.act') },
+    app.email.isAvailable ? t('email.claim') : '',
+  );
   if (choice === 'other') mailClaimLink(app, name);
   if (choice !== 'act') return;
   try {
@@ -58,7 +71,8 @@ export async function openClaimLink(app, name) {
 function mailClaimLink(app, name) {
   const fields = [field(t('email.address'), addressInput(), t('email.claim.text', { name }))];
   openForm({ title: t('claim.link'), action: t('email.claim') }, fields, async ({ email }) => {
-    const [{ error }] = (await app.api.post('/v1/admin/claim-links/email', { recipients: [{ user: name, email }] })).items;
+    const [{ error }] = (await app.api.post('/v1/admin/claim-links/email', { recipients: [{ user: name, email }] }))
+      .items;
     if (error) throw error;
     app.toast(t('email.claim.done', { email: visible(email) }));
   });

@@ -9,7 +9,11 @@ import { popover } from '../view/popover.js';
  * @returns {HTMLElement}
  */
 export function importEnd() {
-  return h('li', { class: 'import-end' }, h('button', { type: 'button', ...attributes('import.end.text') }, t('import.end')));
+  return h(
+    'li',
+    { class: 'import-end' },
+    h('button', { type: 'button', ...attributes('import.end.text') }, t('import.end')),
+  );
 }
 
 /**
@@ -19,7 +23,14 @@ export function importEnd() {
  * @returns {HTMLElement | null} null unless the message was imported
  */
 export function tagIfImported({ imported }) {
-  return imported ? h('span', attributes('import.explanation'), t('import.tag'), h('span', { class: 'unseen' }, ` ${t('import.tag.source')}`)) : null;
+  return imported
+    ? h(
+        'span',
+        attributes('import.explanation'),
+        t('import.tag'),
+        h('span', { class: 'unseen' }, ` ${t('import.tag.source')}`),
+      )
+    : null;
 }
 
 /** @param {string} explanation */
@@ -31,7 +42,13 @@ function attributes(explanation) {
 function explain(event) {
   event.preventDefault();
   event.stopPropagation();
-  const note = { class: 'imported-note', 'data-testid': 'imported-note', role: 'dialog', 'aria-label': t('import.tag'), tabindex: '-1' };
+  const note = {
+    class: 'imported-note',
+    'data-testid': 'imported-note',
+    role: 'dialog',
+    'aria-label': t('import.tag'),
+    tabindex: '-1',
+  };
   const tag = /** @type {HTMLElement} */ (event.currentTarget);
   popover(tag, note, tag.title)?.focus();
 }

@@ -17,7 +17,13 @@ const DEFAULT_EXPIRY_S = 90 * 86_400;
  */
 export function assistantPanel(app, onChange) {
   const connect = button('assistant-connect', t('assistant.connect'), () => openAssistantForm(app, onChange));
-  return h('div', { class: 'panel', 'data-testid': 'assistants' }, h('h2', {}, t('assistant.title')), h('p', { class: 'muted' }, t('assistant.title.text')), connect);
+  return h(
+    'div',
+    { class: 'panel', 'data-testid': 'assistants' },
+    h('h2', {}, t('assistant.title')),
+    h('p', { class: 'muted' }, t('assistant.title.text')),
+    connect,
+  );
 }
 
 /**
@@ -33,10 +39,16 @@ function openAssistantForm(app, onChange) {
     h('p', { class: 'notice warning' }, t('assistant.warning')),
   ];
   openForm({ title: t('assistant.connect'), action: t('token.create') }, fields, async ({ label, scope, expiry }) => {
-    const { token } = await app.api.post('/v1/tokens', { label, scope, expires_in: expiry ? Number(expiry) : undefined });
+    const { token } = await app.api.post('/v1/tokens', {
+      label,
+      scope,
+      expires_in: expiry ? Number(expiry) : undefined,
+    });
     onChange();
     const url = `${teamOrigin(app)}/mcp`;
-    const configuration = { mcpServers: { holdfast: { type: 'http', url, headers: { Authorization: `Bearer ${token}` } } } };
+    const configuration = {
+      mcpServers: { holdfast: { type: 'http', url, headers: { Authorization: `Bearer ${token}` } } },
+    };
     const secrets = [
       { label: t('assistant.url'), value: url },
       { label: t('token.secret'), value: token },

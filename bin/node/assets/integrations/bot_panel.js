@@ -35,7 +35,9 @@ export class BotPanel {
     this.details = h('small', { class: 'muted' });
     this.problem = problemLine();
     this.suspend = button('bot-suspend', '', () => this.toggleSuspended());
-    this.transfer = button('bot-transfer', t('bot.transfer'), () => this.openTransferForm().catch((error) => app.toast(error)));
+    this.transfer = button('bot-transfer', t('bot.transfer'), () =>
+      this.openTransferForm().catch((error) => app.toast(error)),
+    );
     this.remove = button('bot-delete', t('integrations.delete'), () => this.delete());
     this.tokens = listSection(t('token.title'));
     this.webhook = listSection(t('webhook.title'));
@@ -59,7 +61,16 @@ export class BotPanel {
       h('div', { class: 'card-text' }, h('h3', {}, this.title, botTag(true)), this.details, this.problem),
       h('div', { class: 'acts' }, this.suspend, this.transfer, this.remove),
     );
-    this.element = h('li', { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name }, head, this.tokens.section, this.webhook.section, this.commands.section, this.methods.section, this.additions);
+    this.element = h(
+      'li',
+      { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name },
+      head,
+      this.tokens.section,
+      this.webhook.section,
+      this.commands.section,
+      this.methods.section,
+      this.additions,
+    );
   }
 
   get isManager() {
@@ -77,7 +88,10 @@ export class BotPanel {
     const isOwner = app.team.role === 'owner';
     const manager = bot.unmanaged ? t('bot.unmanaged') : t('bot.manager', { name: app.people.called(bot.manager) });
     say(this.title, visible(bot.display_name || bot.name));
-    say(this.details, visible([`@${bot.name}`, manager, bot.suspended && t('team.suspended')].filter(Boolean).join(' \u00b7 ')));
+    say(
+      this.details,
+      visible([`@${bot.name}`, manager, bot.suspended && t('team.suspended')].filter(Boolean).join(' \u00b7 ')),
+    );
     showProblem(this.problem, bot.problem);
     say(this.suspend, t(bot.suspended ? 'team.readmit' : 'team.suspend'));
     show(this.transfer, isManager || (isOwner && bot.unmanaged === true));
@@ -87,10 +101,19 @@ export class BotPanel {
     showTokens(app, this.tokens.list, tokens, this.reload);
     showRows(this.webhook.list, 'webhook', bot.webhook ? [this.webhookRow(bot.webhook)] : []);
     set(this.webhook.list, 'data-failing', bot.webhook?.last_result?.ok === false);
-    showRows(this.commands.list, 'command', commands.map((command) => this.commandRow(command)));
+    showRows(
+      this.commands.list,
+      'command',
+      commands.map((command) => this.commandRow(command)),
+    );
     const methods = bot.unknown_methods?.join(', ');
-    showRows(this.methods.list, 'unknown-methods', methods ? [{ id: '', title: methods, details: [t('slack.methods.text')], actions: () => [] }] : []);
-    for (const { list, section } of [this.tokens, this.webhook, this.commands, this.methods]) show(section, list.childElementCount > 0);
+    showRows(
+      this.methods.list,
+      'unknown-methods',
+      methods ? [{ id: '', title: methods, details: [t('slack.methods.text')], actions: () => [] }] : [],
+    );
+    for (const { list, section } of [this.tokens, this.webhook, this.commands, this.methods])
+      show(section, list.childElementCount > 0);
   }
 
   /**
@@ -101,14 +124,26 @@ export class BotPanel {
     const path = `/v1/bots/${this.bot.name}/webhook`;
     const question = { title: t('webhook.remove.ask'), text: t('webhook.remove.text'), act: t('integrations.remove') };
     const actions = () => [
-      button('webhook-pause', t(paused ? 'webhook.resume' : 'webhook.pause'), () => this.request('PATCH', path, { paused: !paused })),
+      button('webhook-pause', t(paused ? 'webhook.resume' : 'webhook.pause'), () =>
+        this.request('PATCH', path, { paused: !paused }),
+      ),
       button('webhook-edit', t('webhook.edit'), () => this.openWebhookForm()),
-      button('webhook-remove', t('integrations.remove'), async () => (await confirm(question)) && this.request('DELETE', path)),
+      button(
+        'webhook-remove',
+        t('integrations.remove'),
+        async () => (await confirm(question)) && this.request('DELETE', path),
+      ),
     ];
     return {
       id: `${paused} ${this.isManager}`,
-      title: on.startsWith(WORD_PREFIX) ? t('webhook.trigger.word', { word: on.slice(WORD_PREFIX.length) }) : t(`webhook.on.${on}`),
-      details: [paused && t('webhook.paused'), describeResult(result), failingSince && t('webhook.failing', { time: time(failingSince) })],
+      title: on.startsWith(WORD_PREFIX)
+        ? t('webhook.trigger.word', { word: on.slice(WORD_PREFIX.length) })
+        : t(`webhook.on.${on}`),
+      details: [
+        paused && t('webhook.paused'),
+        describeResult(result),
+        failingSince && t('webhook.failing', { time: time(failingSince) }),
+      ],
       actions: this.isManager ? actions : () => [],
     };
   }
@@ -118,9 +153,18 @@ export class BotPanel {
    * @returns {import('../ui/forms.js').Row}
    */
   commandRow({ name, description }) {
-    const question = { title: t('command.remove.ask', { name }), text: t('command.remove.text'), act: t('integrations.remove') };
+    const question = {
+      title: t('command.remove.ask', { name }),
+      text: t('command.remove.text'),
+      act: t('integrations.remove'),
+    };
     const remove = async () => (await confirm(question)) && this.request('DELETE', `/v1/commands/${name}`);
-    return { id: `${name} ${this.isManager}`, title: `/${name}`, details: [description], actions: () => [this.isManager && button('command-remove', t('integrations.remove'), remove)] };
+    return {
+      id: `${name} ${this.isManager}`,
+      title: `/${name}`,
+      details: [description],
+      actions: () => [this.isManager && button('command-remove', t('integrations.remove'), remove)],
+    };
   }
 
   /**
@@ -139,11 +183,19 @@ export class BotPanel {
     if (this.isConnecting) return;
     this.isConnecting = true;
     try {
-      const { token } = await app.api.post('/v1/tokens', { label: t('slack.token'), scope: 'write', bot: this.bot.name });
+      const { token } = await app.api.post('/v1/tokens', {
+        label: t('slack.token'),
+        scope: 'write',
+        bot: this.bot.name,
+      });
       // Some libraries accept only Slack's prefixes, and no underscore.
       const hex = [...new TextEncoder().encode(token)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
       const value = `SLACK_API_URL=${teamOrigin(app)}/slack/api/\nSLACK_BOT_TOKEN=xoxb-${hex}\nSLACK_APP_TOKEN=xapp-${hex}`;
-      showSecrets(t('slack.connect'), [{ label: t('slack.settings'), value }], h('p', { class: 'notice warning' }, t('slack.warning')));
+      showSecrets(
+        t('slack.connect'),
+        [{ label: t('slack.settings'), value }],
+        h('p', { class: 'notice warning' }, t('slack.warning')),
+      );
     } catch (error) {
       app.toast(error);
     }
@@ -154,32 +206,50 @@ export class BotPanel {
   async toggleSuspended() {
     const { name, suspended } = this.bot;
     const question = { title: t('team.suspend.ask', { name }), text: t('bot.suspend.text'), act: t('team.suspend') };
-    if (suspended || (await confirm(question))) await this.request('PATCH', `/v1/admin/users/${name}`, { suspended: !suspended });
+    if (suspended || (await confirm(question)))
+      await this.request('PATCH', `/v1/admin/users/${name}`, { suspended: !suspended });
   }
 
   async delete() {
     const { name } = this.bot;
-    const question = { title: t('bot.delete.ask', { name }), text: t('bot.delete.text'), act: t('integrations.delete') };
+    const question = {
+      title: t('bot.delete.ask', { name }),
+      text: t('bot.delete.text'),
+      act: t('integrations.delete'),
+    };
     if (await confirm(question)) await this.request('DELETE', `/v1/bots/${name}`);
   }
 
   async openTransferForm() {
     const { app, bot } = this;
     const { items } = await loadPages(app, '/v1/users', USER_PAGES_MAX);
-    const admins = items.filter(({ name, role, suspended, deleted }) => isAdmin(role) && !suspended && !deleted && name !== bot.manager);
+    const admins = items.filter(
+      ({ name, role, suspended, deleted }) => isAdmin(role) && !suspended && !deleted && name !== bot.manager,
+    );
     if (admins.length === 0) return app.toast(t('bot.transfer.nobody'));
-    const options = admins.map(({ name, display_name: shown }) => [name, shown ? `${visible(shown)} (@${name})` : `@${name}`]);
+    const options = admins.map(({ name, display_name: shown }) => [
+      name,
+      shown ? `${visible(shown)} (@${name})` : `@${name}`,
+    ]);
     const fields = [field(t('bot.transfer.to'), select('manager', options), t('bot.transfer.text'))];
-    openForm({ title: t('bot.transfer.title', { name: bot.name }), action: t('bot.transfer') }, fields, async ({ manager }) => {
-      await app.api.call('PATCH', `/v1/bots/${bot.name}`, { manager });
-      this.reload();
-    });
+    openForm(
+      { title: t('bot.transfer.title', { name: bot.name }), action: t('bot.transfer') },
+      fields,
+      async ({ manager }) => {
+        await app.api.call('PATCH', `/v1/bots/${bot.name}`, { manager });
+        this.reload();
+      },
+    );
   }
 
   openWebhookForm() {
     const current = this.bot.webhook?.on ?? 'mention';
     const hasWord = current.startsWith(WORD_PREFIX);
-    const trigger = select('on', ['mention', 'word', 'all'].map((on) => [on, t(`webhook.on.${on}`)]), hasWord ? 'word' : current);
+    const trigger = select(
+      'on',
+      ['mention', 'word', 'all'].map((on) => [on, t(`webhook.on.${on}`)]),
+      hasWord ? 'word' : current,
+    );
     const wordInput = input('word', { value: hasWord ? current.slice(WORD_PREFIX.length) : '' });
     const wordField = field(t('webhook.word'), wordInput);
     const showWord = () => {
@@ -188,9 +258,16 @@ export class BotPanel {
     };
     trigger.addEventListener('change', showWord);
     showWord();
-    const fields = [field(t('webhook.url'), input('url', { type: 'url' }), t('webhook.url.text')), field(t('webhook.trigger'), trigger), wordField];
+    const fields = [
+      field(t('webhook.url'), input('url', { type: 'url' }), t('webhook.url.text')),
+      field(t('webhook.trigger'), trigger),
+      wordField,
+    ];
     openForm({ title: t('webhook.title'), action: t('integrations.save') }, fields, async ({ url, on, word }) => {
-      const { secret } = await this.app.api.call('PUT', `/v1/bots/${this.bot.name}/webhook`, { url, on: on === 'word' ? WORD_PREFIX + word : on });
+      const { secret } = await this.app.api.call('PUT', `/v1/bots/${this.bot.name}/webhook`, {
+        url,
+        on: on === 'word' ? WORD_PREFIX + word : on,
+      });
       this.reload();
       return [{ label: t('webhook.secret'), value: secret }];
     });
@@ -198,16 +275,33 @@ export class BotPanel {
 
   openCommandForm() {
     const fields = [
-      field(t('command.name'), input('name', { placeholder: '/deploy', pattern: '/?[A-Za-z0-9][A-Za-z0-9._\\-]*' }), t('command.name.text')),
+      field(
+        t('command.name'),
+        input('name', { placeholder: '/deploy', pattern: '/?[A-Za-z0-9][A-Za-z0-9._\\-]*' }),
+        t('command.name.text'),
+      ),
       field(t('command.url'), input('url', { type: 'url', required: false }), t('command.url.text')),
       field(t('command.description'), input('description', { required: false, maxlength: 128 })),
     ];
-    openForm({ title: t('command.add'), action: t('integrations.save') }, fields, async ({ name, url, description }) => {
-      const path = `/v1/commands/${name.replace(/^\//, '').toLowerCase()}`;
-      const { secret, token } = await this.app.api.call('PUT', path, { bot: this.bot.name, url: url || undefined, description });
-      this.reload();
-      return url ? [{ label: t('webhook.secret'), value: secret }, { label: t('command.token'), value: token }] : undefined;
-    });
+    openForm(
+      { title: t('command.add'), action: t('integrations.save') },
+      fields,
+      async ({ name, url, description }) => {
+        const path = `/v1/commands/${name.replace(/^\//, '').toLowerCase()}`;
+        const { secret, token } = await this.app.api.call('PUT', path, {
+          bot: this.bot.name,
+          url: url || undefined,
+          description,
+        });
+        this.reload();
+        return url
+          ? [
+              { label: t('webhook.secret'), value: secret },
+              { label: t('command.token'), value: token },
+            ]
+          : undefined;
+      },
+    );
   }
 }
 
@@ -222,6 +316,8 @@ function describeResult(result) {
   if (!result) return t('webhook.unused');
   const at = time(result.time);
   if (result.ok) return t('webhook.delivered', { time: at });
-  const why = result.status ? t('webhook.status', { status: result.status }) : (maybe(`webhook.error.${result.error}`) ?? result.error);
+  const why = result.status
+    ? t('webhook.status', { status: result.status })
+    : (maybe(`webhook.error.${result.error}`) ?? result.error);
   return t('webhook.failed', { time: at, why });
 }

@@ -38,10 +38,22 @@ export function messageButtons(app, line, message) {
   const group = known?.ids === ids ? known : { ids, message, elements: [], rows: new Map() };
   if (group !== known) {
     // A key that is held down would click again and again.
-    const onkeydown = (/** @type {KeyboardEvent} */ event) => event.repeat && event.key === 'Enter' && event.preventDefault();
+    const onkeydown = (/** @type {KeyboardEvent} */ event) =>
+      event.repeat && event.key === 'Enter' && event.preventDefault();
     for (const button of buttons) {
       const onclick = () => click(app, group.message, button);
-      const element = h('button', { type: 'button', class: button.style, 'data-testid': 'bot-button', 'aria-haspopup': button.confirm && 'dialog', onclick, onkeydown }, h('bdi', {}, visible(button.label)));
+      const element = h(
+        'button',
+        {
+          type: 'button',
+          class: button.style,
+          'data-testid': 'bot-button',
+          'aria-haspopup': button.confirm && 'dialog',
+          onclick,
+          onkeydown,
+        },
+        h('bdi', {}, visible(button.label)),
+      );
       const row = group.rows.get(button.position) ?? h('div', { class: 'bot-buttons' });
       row.append(element);
       group.rows.set(button.position, row);
@@ -82,13 +94,20 @@ async function click(app, message, { id, label, style, confirm: question }) {
   if (code) return app.toast({ code });
   if (clicking.has(message.id)) return;
   const act = visible(label);
-  if (question && !(await choose({ title: t('button.confirm'), text: harmless(question), act, is_safe: style !== 'danger' }))) return;
+  if (
+    question &&
+    !(await choose({ title: t('button.confirm'), text: harmless(question), act, is_safe: style !== 'danger' }))
+  )
+    return;
   clicking.set(message.id, id);
   app.tell();
   const busy = pause(BUSY_MIN_MS);
   // A request on a socket that closes is repeated over HTTP.
   const how = { try_ms: CLICK_TIMEOUT_MS, by_socket: false };
-  const [path, body] = message.type === 'ephemeral' ? ['/v1/ephemeral/clicks', { button: id }] : [`/v1/messages/${message.id}/buttons/${encodeURIComponent(id)}`];
+  const [path, body] =
+    message.type === 'ephemeral'
+      ? ['/v1/ephemeral/clicks', { button: id }]
+      : [`/v1/messages/${message.id}/buttons/${encodeURIComponent(id)}`];
   const response = await api.attempt(nodes.current, 'POST', path, body, ids.next(), how);
   if (response instanceof ApiError && session === api.session) {
     const isUncertain = response.status === 0 || response.status >= 500;

@@ -34,10 +34,16 @@ export function messageBody(message, given, buttons) {
   const context = { ...given, groups: message.groups };
   if (!message.cards?.length) return messageText(message, context);
   const row = (/** @type {number} */ position) => buttons?.get(position) ?? null;
-  const cards = message.cards.map((card) => [markdown('pretext', card.pretext, card.pretext_rich, context), attachment(card, context)]);
+  const cards = message.cards.map((card) => [
+    markdown('pretext', card.pretext, card.pretext_rich, context),
+    attachment(card, context),
+  ]);
   const parts = lines(cards.flat());
   // A fold must not hide a button, or the text that it belongs to.
-  const content = buttons && !buttons.has(undefined) ? [row(0), ...cards.flatMap((card, index) => [...card, row(index + 1)])] : foldIfLong(parts, message);
+  const content =
+    buttons && !buttons.has(undefined)
+      ? [row(0), ...cards.flatMap((card, index) => [...card, row(index + 1)])]
+      : foldIfLong(parts, message);
   return h('div', { class: 'text', 'data-testid': 'message-text', dir: 'auto' }, ...content);
 }
 
@@ -69,7 +75,10 @@ function attachment(card, context) {
 function title({ title: text, link }, context) {
   if (!text && !link) return null;
   const label = { type: 'text', text };
-  const linked = text && text !== link ? { type: 'link', value: link, children: [label] } : { type: 'link', value: link, text: link };
+  const linked =
+    text && text !== link
+      ? { type: 'link', value: link, children: [label] }
+      : { type: 'link', value: link, text: link };
   return markdown('title', text || link, [{ type: 'paragraph', children: [link ? linked : label] }], context);
 }
 
@@ -80,7 +89,12 @@ function title({ title: text, link }, context) {
  */
 function field({ title: name, value, value_rich: rich, short }, context) {
   const term = h('dt', {}, ...renderTree(treeOf({ text: name }), context), lineBreak());
-  return h('div', { 'data-testid': 'card-field', 'data-short': short === true }, term, h('dd', {}, ...renderTree(treeOf({ text: value, rich }), context)));
+  return h(
+    'div',
+    { 'data-testid': 'card-field', 'data-short': short === true },
+    term,
+    h('dd', {}, ...renderTree(treeOf({ text: value, rich }), context)),
+  );
 }
 
 /**
@@ -91,7 +105,13 @@ function field({ title: name, value, value_rich: rich, short }, context) {
  * @returns {HTMLElement | null}
  */
 function markdown(part, text, rich, context) {
-  return text ? h('div', { class: `bot-card-${part}`, 'data-testid': `card-${part}` }, ...renderTree(treeOf({ text, rich }), context)) : null;
+  return text
+    ? h(
+        'div',
+        { class: `bot-card-${part}`, 'data-testid': `card-${part}` },
+        ...renderTree(treeOf({ text, rich }), context),
+      )
+    : null;
 }
 
 /**

@@ -35,8 +35,22 @@ export class Integrations {
     this.element = h(
       'div',
       { class: 'stack', 'data-testid': 'integrations' },
-      h('div', { class: 'panel' }, h('h2', {}, t('hook.title')), h('p', { class: 'muted' }, t('hook.title.text')), this.hookList, createHook),
-      h('div', { class: 'panel' }, h('h2', {}, t('bot.title')), h('p', { class: 'muted' }, t('bot.title.text')), this.botList, createBot),
+      h(
+        'div',
+        { class: 'panel' },
+        h('h2', {}, t('hook.title')),
+        h('p', { class: 'muted' }, t('hook.title.text')),
+        this.hookList,
+        createHook,
+      ),
+      h(
+        'div',
+        { class: 'panel' },
+        h('h2', {}, t('bot.title')),
+        h('p', { class: 'muted' }, t('bot.title.text')),
+        this.botList,
+        createBot,
+      ),
     );
   }
 
@@ -57,12 +71,18 @@ export class Integrations {
     this.membersVersion = app.members_version;
     clearTimeout(this.timer);
     try {
-      const [hooks, bots, tokens, commands] = await Promise.all([loadPages(app, '/v1/hooks', PAGES_MAX), app.get('/v1/bots'), loadTokens(app), app.get('/v1/commands')]);
+      const [hooks, bots, tokens, commands] = await Promise.all([
+        loadPages(app, '/v1/hooks', PAGES_MAX),
+        app.get('/v1/bots'),
+        loadTokens(app),
+        app.get('/v1/commands'),
+      ]);
       if (version === this.version) this.draw(hooks.items, bots.items, tokens, commands.items);
     } catch (error) {
       if (version === this.version && !isPoll) app.toast(error);
     }
-    if (version === this.version) this.timer = setTimeout(() => this.element.offsetParent !== null && this.load(true), REFRESH_MS);
+    if (version === this.version)
+      this.timer = setTimeout(() => this.element.offsetParent !== null && this.load(true), REFRESH_MS);
   }
 
   /**
@@ -73,16 +93,26 @@ export class Integrations {
    */
   draw(hooks, bots, tokens, commands) {
     this.bots = bots.sort((one, other) => one.name.localeCompare(other.name));
-    showRows(this.hookList, 'hook', hooks.map((hook) => this.hookRow(hook)));
+    showRows(
+      this.hookList,
+      'hook',
+      hooks.map((hook) => this.hookRow(hook)),
+    );
     const make = (/** @type {Bot} */ bot) => {
       const panel = new BotPanel(this.app, bot, () => this.load());
       this.panels.set(panel.element, panel);
       return panel.element;
     };
-    reconcile(this.botList, bots, (bot) => bot.name, make, (element, bot) => {
-      const isOwn = (/** @type {{bot?: string}} */ item) => item.bot === bot.name;
-      this.panels.get(element)?.update(bot, tokens.filter(isOwn), commands.filter(isOwn));
-    });
+    reconcile(
+      this.botList,
+      bots,
+      (bot) => bot.name,
+      make,
+      (element, bot) => {
+        const isOwn = (/** @type {{bot?: string}} */ item) => item.bot === bot.name;
+        this.panels.get(element)?.update(bot, tokens.filter(isOwn), commands.filter(isOwn));
+      },
+    );
   }
 
   /**
@@ -92,17 +122,31 @@ export class Integrations {
   hookRow(hook) {
     const { id, label, bot, channel, active } = hook;
     const revoke = async () => {
-      if (!(await confirm({ title: t('token.revoke.ask', { label }), text: t('hook.revoke.text'), act: t('invite.revoke') }))) return;
+      if (
+        !(await confirm({
+          title: t('token.revoke.ask', { label }),
+          text: t('hook.revoke.text'),
+          act: t('invite.revoke'),
+        }))
+      )
+        return;
       await this.app.api.call('DELETE', `/v1/hooks/${id}`).catch((error) => this.app.toast(error));
       this.load();
     };
-    const details = [channel ? `#${channel}` : t('hook.hidden'), `@${bot}`, !active && t('hook.inactive'), lastUsed(hook)];
+    const details = [
+      channel ? `#${channel}` : t('hook.hidden'),
+      `@${bot}`,
+      !active && t('hook.inactive'),
+      lastUsed(hook),
+    ];
     return { id, title: label, details, actions: () => [button('hook-revoke', t('invite.revoke'), revoke)] };
   }
 
   openHookForm() {
     const { app } = this;
-    const channels = [...app.channels].filter(([, channel]) => !channel.archived && !channel.people).map(([label]) => label);
+    const channels = [...app.channels]
+      .filter(([, channel]) => !channel.archived && !channel.people)
+      .map(([label]) => label);
     const own = this.bots.filter(({ manager, suspended }) => manager === app.store.me?.name && !suspended);
     const fields = [
       field(t('token.label'), input('label', { maxlength: LABEL_CHARS_MAX })),
@@ -118,9 +162,15 @@ export class Integrations {
   }
 
   openBotForm() {
-    const fields = [field(t('bot.name'), input('name')), field(t('bot.display_name'), input('shown', { required: false, maxlength: LABEL_CHARS_MAX }))];
+    const fields = [
+      field(t('bot.name'), input('name')),
+      field(t('bot.display_name'), input('shown', { required: false, maxlength: LABEL_CHARS_MAX })),
+    ];
     openForm({ title: t('bot.create'), action: t('integrations.create') }, fields, async ({ name, shown }) => {
-      await this.app.api.post('/v1/bots', { name: name.replace(/^@/, '').toLowerCase(), display_name: shown || undefined });
+      await this.app.api.post('/v1/bots', {
+        name: name.replace(/^@/, '').toLowerCase(),
+        display_name: shown || undefined,
+      });
       this.load();
     });
   }

@@ -47,7 +47,12 @@ export function openTokenForm(app, bot, onChange) {
     field(t('invite.lasts'), select('expiry', expiryOptions(), '')),
   ];
   openForm({ title: t('token.create'), action: t('integrations.create') }, fields, async ({ label, scope, expiry }) => {
-    const { token } = await app.api.post('/v1/tokens', { label, scope, bot, expires_in: expiry ? Number(expiry) : undefined });
+    const { token } = await app.api.post('/v1/tokens', {
+      label,
+      scope,
+      bot,
+      expires_in: expiry ? Number(expiry) : undefined,
+    });
     onChange();
     return [{ label: t('token.secret'), value: token }];
   });
@@ -61,11 +66,19 @@ export function openTokenForm(app, bot, onChange) {
  */
 export function showTokens(app, list, tokens, onChange) {
   const revoke = async (/** @type {Token} */ { id, label }) => {
-    if (!(await confirm({ title: t('token.revoke.ask', { label }), text: t('token.revoke.text'), act: t('invite.revoke') }))) return;
+    if (
+      !(await confirm({
+        title: t('token.revoke.ask', { label }),
+        text: t('token.revoke.text'),
+        act: t('invite.revoke'),
+      }))
+    )
+      return;
     await app.api.call('DELETE', `/v1/tokens/${id}`).catch((error) => app.toast(error));
     onChange();
   };
-  const expiry = (/** @type {string} */ expires) => t(Date.parse(expires) > app.clock.now() ? 'token.expires' : 'token.expired', { time: time(expires) });
+  const expiry = (/** @type {string} */ expires) =>
+    t(Date.parse(expires) > app.clock.now() ? 'token.expires' : 'token.expired', { time: time(expires) });
   const rows = tokens.map((token) => ({
     id: token.id,
     title: token.label,
@@ -84,7 +97,14 @@ export class TokenPanel {
     this.version = 0;
     this.list = h('ul', { class: 'integration-rows' });
     const create = button('token-create', t('token.create'), () => openTokenForm(app, undefined, () => this.load()));
-    this.element = h('div', { class: 'panel', 'data-testid': 'tokens' }, h('h2', {}, t('token.title')), h('p', { class: 'muted' }, t('token.title.text')), this.list, create);
+    this.element = h(
+      'div',
+      { class: 'panel', 'data-testid': 'tokens' },
+      h('h2', {}, t('token.title')),
+      h('p', { class: 'muted' }, t('token.title.text')),
+      this.list,
+      create,
+    );
   }
 
   /** Clears the list, so that the next update reloads it. */

@@ -1,8 +1,29 @@
 // The English and German phrases in which `/remind` reads a time. Both languages are always understood.
 
 /** In the order of `Date.getDay`. */
-export const WEEKDAYS = ['sunday|sonntag|sun', 'monday|montag|mon', 'tuesday|dienstag|tues?', 'wednesday|mittwoch|wed', 'thursday|donnerstag|thu(?:rs?)?', 'friday|freitag|fri', 'saturday|samstag|sonnabend|sat'];
-export const MONTHS = ['january|januar|jan', 'february|februar|feb', 'march|märz|mar', 'april|apr', 'may|mai', 'june|juni|jun', 'july|juli|jul', 'august|aug', 'september|sept?', 'october|oktober|o[ck]t', 'november|nov', 'december|dezember|de[cz]'];
+export const WEEKDAYS = [
+  'sunday|sonntag|sun',
+  'monday|montag|mon',
+  'tuesday|dienstag|tues?',
+  'wednesday|mittwoch|wed',
+  'thursday|donnerstag|thu(?:rs?)?',
+  'friday|freitag|fri',
+  'saturday|samstag|sonnabend|sat',
+];
+export const MONTHS = [
+  'january|januar|jan',
+  'february|februar|feb',
+  'march|märz|mar',
+  'april|apr',
+  'may|mai',
+  'june|juni|jun',
+  'july|juli|jul',
+  'august|aug',
+  'september|sept?',
+  'october|oktober|o[ck]t',
+  'november|nov',
+  'december|dezember|de[cz]',
+];
 /** By the number of days from today. */
 export const NEAR_DAYS = ['today|heute', 'tomorrow|morgen', '(?:the )?day after tomorrow|übermorgen'];
 export const MORNING = 'morning|früh|vormittags?|morgens';

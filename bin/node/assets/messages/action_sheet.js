@@ -23,7 +23,15 @@ const PERSONAL = ['unread-again', 'save', 'remind', 'follow'];
  */
 export function quickReactions(react) {
   return QUICK_REACTIONS.map((emoji) =>
-    h('button', { type: 'button', class: 'icon-button quick', 'data-testid': 'quick-reaction', 'data-sign': emoji, 'aria-label': t('message.react.with', { emoji }), onclick: () => react(emoji) }));
+    h('button', {
+      type: 'button',
+      class: 'icon-button quick',
+      'data-testid': 'quick-reaction',
+      'data-sign': emoji,
+      'aria-label': t('message.react.with', { emoji }),
+      onclick: () => react(emoji),
+    }),
+  );
 }
 
 /**
@@ -37,21 +45,44 @@ export function openActionSheet(line, items, react, called) {
     element.close();
     act();
   };
-  const reactions = react && h(
-    'div',
-    { class: 'sheet-reactions' },
-    ...quickReactions((emoji) => closeAnd(() => react(emoji))),
-    iconButton('smile', t('message.react'), { 'data-testid': 'react', onclick: () => closeAnd(() => openPicker(line, react)) }),
-  );
-  const group = (/** @type {string} */ name, /** @type {MenuItem[]} */ members) => members.length > 0 && h(
-    'div',
-    { class: `menu ${name}` },
-    ...members.map(({ sign, text, testid, act }) => h('button', { type: 'button', 'data-testid': testid, onclick: () => closeAnd(act) }, icon(sign), h('span', {}, text))),
-  );
-  const among = (/** @type {string[]} */ names) => names.flatMap((name) => items.filter(({ testid }) => testid === name));
+  const reactions =
+    react &&
+    h(
+      'div',
+      { class: 'sheet-reactions' },
+      ...quickReactions((emoji) => closeAnd(() => react(emoji))),
+      iconButton('smile', t('message.react'), {
+        'data-testid': 'react',
+        onclick: () => closeAnd(() => openPicker(line, react)),
+      }),
+    );
+  const group = (/** @type {string} */ name, /** @type {MenuItem[]} */ members) =>
+    members.length > 0 &&
+    h(
+      'div',
+      { class: `menu ${name}` },
+      ...members.map(({ sign, text, testid, act }) =>
+        h(
+          'button',
+          { type: 'button', 'data-testid': testid, onclick: () => closeAnd(act) },
+          icon(sign),
+          h('span', {}, text),
+        ),
+      ),
+    );
+  const among = (/** @type {string[]} */ names) =>
+    names.flatMap((name) => items.filter(({ testid }) => testid === name));
   const others = items.filter(({ testid }) => ![...PRIMARY, ...PERSONAL].includes(testid));
   const excerpt = h('p', { class: 'topic', dir: 'auto' }, visible(inLine(line.row.message, called)));
-  const element = dialog('action-sheet', t('message.actions'), excerpt, reactions, group('tiles', among(PRIMARY)), group('pairs', among(PERSONAL)), group('pairs', others));
+  const element = dialog(
+    'action-sheet',
+    t('message.actions'),
+    excerpt,
+    reactions,
+    group('tiles', among(PRIMARY)),
+    group('pairs', among(PERSONAL)),
+    group('pairs', others),
+  );
   element.classList.add('sheet');
 }
 
@@ -61,6 +92,13 @@ export function openActionSheet(line, items, react, called) {
  * @param {(name: string) => string} called
  */
 export function openReactions({ reactions = {} }, called) {
-  const rows = Object.entries(reactions).map(([emoji, users]) => h('div', {}, h('dt', {}, ownEmoji(emoji) ?? emoji), h('dd', {}, users.map((name) => visible(called(name))).join(', '))));
+  const rows = Object.entries(reactions).map(([emoji, users]) =>
+    h(
+      'div',
+      {},
+      h('dt', {}, ownEmoji(emoji) ?? emoji),
+      h('dd', {}, users.map((name) => visible(called(name))).join(', ')),
+    ),
+  );
   dialog('reactions-sheet', t('message.reactions'), h('dl', { class: 'reacted' }, ...rows)).classList.add('sheet');
 }

@@ -67,7 +67,13 @@ export function newConversation(label) {
  * @param {Conversation} conversation
  */
 export function dropMessages(conversation) {
-  Object.assign(conversation, { messages: [], is_loaded: false, is_stale: false, more_before: false, more_after: false });
+  Object.assign(conversation, {
+    messages: [],
+    is_loaded: false,
+    is_stale: false,
+    more_before: false,
+    more_after: false,
+  });
 }
 
 /**
@@ -138,5 +144,7 @@ export function mergePage(range, { items, more_before, more_after }, how) {
  * @param {string | undefined} me
  */
 export function lastOwn({ messages, more_after }, unsent, me) {
-  return more_after || unsent.length > 0 ? undefined : messages.findLast(({ author, deleted }) => author === me && !deleted);
+  return more_after || unsent.length > 0
+    ? undefined
+    : messages.findLast(({ author, deleted }) => author === me && !deleted);
 }

@@ -25,7 +25,8 @@ export class EmojiGrid {
     /** @type {HTMLElement} */
     this.element = h('div', { class: 'picker-body' });
     const onVisible = (/** @type {IntersectionObserverEntry[]} */ entries) => {
-      for (const { isIntersecting, target } of entries) if (isIntersecting) this.fill(this.sections.findIndex(({ grid }) => grid === target));
+      for (const { isIntersecting, target } of entries)
+        if (isIntersecting) this.fill(this.sections.findIndex(({ grid }) => grid === target));
     };
     this.observer = new IntersectionObserver(onVisible, { root: this.element, rootMargin: '100px' });
   }
@@ -34,15 +35,24 @@ export class EmojiGrid {
   show(sections) {
     const focused = this.element.contains(document.activeElement) ? this.tabStop?.dataset.emoji : undefined;
     this.observer.disconnect();
-    this.sections = sections.filter(({ choices }) => choices.length > 0).map((section) => {
-      const grid = h('div', { class: 'emoji-grid' });
-      grid.style.setProperty('--rows', Math.ceil(section.choices.length / COLUMNS));
-      this.observer.observe(grid);
-      return { ...section, grid, element: h('div', {}, h('h2', {}, section.title), grid) };
-    });
+    this.sections = sections
+      .filter(({ choices }) => choices.length > 0)
+      .map((section) => {
+        const grid = h('div', { class: 'emoji-grid' });
+        grid.style.setProperty('--rows', Math.ceil(section.choices.length / COLUMNS));
+        this.observer.observe(grid);
+        return { ...section, grid, element: h('div', {}, h('h2', {}, section.title), grid) };
+      });
     this.element.replaceChildren(...this.sections.map(({ element }) => element));
     this.setTabStop(this.button(0, 0));
-    if (focused) this.button(0, Math.max(0, this.sections[0]?.choices.findIndex(({ sign }) => sign === focused)))?.focus();
+    if (focused)
+      this.button(
+        0,
+        Math.max(
+          0,
+          this.sections[0]?.choices.findIndex(({ sign }) => sign === focused),
+        ),
+      )?.focus();
   }
 
   /** @param {HTMLElement | null} button */
@@ -57,17 +67,21 @@ export class EmojiGrid {
     const { grid, choices } = this.sections[section] ?? {};
     if (!grid || grid.childElementCount > 0) return;
     const make = (/** @type {Choice} */ choice, /** @type {number} */ index) => {
-      const button = h('button', {
-        type: 'button',
-        tabindex: '-1',
-        'data-testid': 'emoji',
-        'data-emoji': choice.sign,
-        'aria-label': choice.label,
-        onclick: () => this.handlers.pick(choice.sign),
-        onpointerenter: () => this.handlers.preview(choice),
-        onfocus: () => (this.setTabStop(button), this.handlers.preview(choice)),
-        onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event, section, index),
-      }, ownEmoji(choice.sign, { is_far: true, is_drawn: true }) ?? choice.sign);
+      const button = h(
+        'button',
+        {
+          type: 'button',
+          tabindex: '-1',
+          'data-testid': 'emoji',
+          'data-emoji': choice.sign,
+          'aria-label': choice.label,
+          onclick: () => this.handlers.pick(choice.sign),
+          onpointerenter: () => this.handlers.preview(choice),
+          onfocus: () => (this.setTabStop(button), this.handlers.preview(choice)),
+          onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event, section, index),
+        },
+        ownEmoji(choice.sign, { is_far: true, is_drawn: true }) ?? choice.sign,
+      );
       return button;
     };
     grid.append(...choices.map(make));

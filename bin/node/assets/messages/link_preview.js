@@ -35,7 +35,9 @@ export function linkPreviews(app, { id, author, previews = [] }) {
       h('a', { href: target.href, rel: 'noreferrer noopener', target: '_blank', dir: 'auto' }, prose(title)),
       is_image ? picture : h('p', { dir: 'auto' }, prose(description)),
     );
-    const remove = author === app.store.me?.name && iconButton('close', t('previews.remove'), { 'data-testid': 'remove-previews', onclick });
+    const remove =
+      author === app.store.me?.name &&
+      iconButton('close', t('previews.remove'), { 'data-testid': 'remove-previews', onclick });
     return h('div', { class: 'link-preview', 'data-testid': 'link-preview' }, text, !is_image && picture, remove);
   });
 }

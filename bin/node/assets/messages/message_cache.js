@@ -24,7 +24,9 @@ export class MessageCache {
     this.requests = new Set();
     this.generation = 0;
     /** @type {FinalizationRegistry<[Map<number, WeakRef<Message>>, number]>} */
-    this.collected = new FinalizationRegistry(([messages, seq]) => void (messages.get(seq)?.deref() ?? messages.delete(seq)));
+    this.collected = new FinalizationRegistry(
+      ([messages, seq]) => void (messages.get(seq)?.deref() ?? messages.delete(seq)),
+    );
   }
 
   /** @param {string} label @param {number} [seq] */
@@ -56,7 +58,9 @@ export class MessageCache {
    */
   change(label, seq, update) {
     for (const changes of this.requests) if (changes.length <= CHANGES_MAX) changes.push({ label, seq, update });
-    for (const messages of label === undefined ? this.conversations.values() : [this.conversations.get(label) ?? new Map()]) {
+    for (const messages of label === undefined
+      ? this.conversations.values()
+      : [this.conversations.get(label) ?? new Map()]) {
       for (const reference of seq === undefined ? messages.values() : [messages.get(seq)]) {
         const message = reference?.deref();
         if (message) overwrite(message, update(message));
@@ -78,7 +82,8 @@ export class MessageCache {
     if (changes.length > CHANGES_MAX) this.generation += 1;
     return adopt(response, (message) => {
       const copy = this.put(message);
-      for (const { label = copy.conversation, seq = copy.seq, update } of changes) if (label === copy.conversation && seq === copy.seq) overwrite(copy, update(copy));
+      for (const { label = copy.conversation, seq = copy.seq, update } of changes)
+        if (label === copy.conversation && seq === copy.seq) overwrite(copy, update(copy));
       return copy;
     });
   }
@@ -99,15 +104,18 @@ export class MessageCache {
    */
   receive(frame, me) {
     const { type, conversation, seq, message } = frame;
-    const changeUndeleted = (/** @type {Update} */ update) => this.change(conversation, seq, (it) => (it.deleted ? it : update(it)));
-    if (type === 'message' || type === 'edited' || type === 'deleted') this.replace(type, /** @type {Message} */ (message));
+    const changeUndeleted = (/** @type {Update} */ update) =>
+      this.change(conversation, seq, (it) => (it.deleted ? it : update(it)));
+    if (type === 'message' || type === 'edited' || type === 'deleted')
+      this.replace(type, /** @type {Message} */ (message));
     else if (type === 'reaction') changeUndeleted((it) => reacted(it, frame));
     else if (type === 'reactions') changeUndeleted((it) => withReactions(it, frame, me));
     else if (type === 'pins') changeUndeleted((it) => pinned(it, frame.pins));
     else if (type === 'previews') changeUndeleted((it) => ({ ...it, previews: frame.previews }));
     else if (type === 'account') this.change(undefined, undefined, (it) => withoutAccount(it, frame));
     // Only members get a conversation's frames.
-    if (['resync', 'expired', 'account', 'channel_deleted'].includes(type) || (type === 'member' && frame.user === me)) this.generation += 1;
+    if (['resync', 'expired', 'account', 'channel_deleted'].includes(type) || (type === 'member' && frame.user === me))
+      this.generation += 1;
   }
 
   /** Takes a frame's whole message, and counts it in its thread. @param {string} type @param {Message} message */
@@ -118,7 +126,8 @@ export class MessageCache {
     const root = this.get(conversation, thread);
     // A response may count the deletion already, so this is not applied to any. `Talk` loads the root again.
     if (root && isGone(message) && known && !isGone(known)) overwrite(root, answered(root, -1));
-    if (type === 'message' && thread && !message.deleted) this.change(conversation, thread, (it) => (isCounted(it, message) ? it : answered(it, 1, message)));
+    if (type === 'message' && thread && !message.deleted)
+      this.change(conversation, thread, (it) => (isCounted(it, message) ? it : answered(it, 1, message)));
     this.change(conversation, seq, (it) => (it.id === message.id ? merged(it, message) : it));
   }
 
@@ -126,7 +135,8 @@ export class MessageCache {
   rename(old, label) {
     this.conversations.set(label, this.conversations.get(old) ?? new Map());
     this.conversations.delete(old);
-    for (const reference of this.conversations.get(label)?.values() ?? []) Object.assign(reference.deref() ?? {}, { conversation: label });
+    for (const reference of this.conversations.get(label)?.values() ?? [])
+      Object.assign(reference.deref() ?? {}, { conversation: label });
   }
 }
 
@@ -144,7 +154,17 @@ export function withoutAccount(message, { user, erased }) {
   if (message?.author !== user) return without(message, user);
   if (!erased && !message.deleted) return { ...message, author: 'deleted user' };
   const { id, conversation, seq, time, thread, thread_only, replies, last_reply, hidden } = message;
-  return { id, conversation, seq, time, deleted: true, text: null, ...(hidden && !erased && { hidden }), ...(thread && { thread, thread_only }), ...(replies > 0 && { replies, last_reply }) };
+  return {
+    id,
+    conversation,
+    seq,
+    time,
+    deleted: true,
+    text: null,
+    ...(hidden && !erased && { hidden }),
+    ...(thread && { thread, thread_only }),
+    ...(replies > 0 && { replies, last_reply }),
+  };
 }
 
 /**

@@ -66,7 +66,9 @@ export class MessagePreviews {
    * @returns {string[]}
    */
   linkedIds(nodes) {
-    return nodes.flatMap(({ type, value = '', children = [] }) => (type === 'link' ? (routeOf(ownFragment(this.app, value) ?? '').message ?? []) : this.linkedIds(children)));
+    return nodes.flatMap(({ type, value = '', children = [] }) =>
+      type === 'link' ? (routeOf(ownFragment(this.app, value) ?? '').message ?? []) : this.linkedIds(children),
+    );
   }
 
   /** @param {string} id */
@@ -74,10 +76,13 @@ export class MessagePreviews {
     if (!this.cache.has(id) && this.cache.size < PREVIEWS_MAX) {
       const entry = { message: null };
       this.cache.set(id, entry);
-      this.app.get(`/v1/messages/${id}`).then((message) => {
-        entry.message = message;
-        this.app.tell();
-      }, () => {});
+      this.app.get(`/v1/messages/${id}`).then(
+        (message) => {
+          entry.message = message;
+          this.app.tell();
+        },
+        () => {},
+      );
     }
     return this.cache.get(id)?.message;
   }
@@ -85,7 +90,9 @@ export class MessagePreviews {
   /** Reloads the previews from channels that the user has not joined, which send no events. */
   async refreshUnjoined() {
     const { app } = this;
-    const unjoined = [...this.cache].filter(([, { message }]) => message && !app.store.conversations.get(message.conversation)?.is_member);
+    const unjoined = [...this.cache].filter(
+      ([, { message }]) => message && !app.store.conversations.get(message.conversation)?.is_member,
+    );
     for (const [id, entry] of unjoined) {
       entry.message = await app.get(`/v1/messages/${id}`).catch((error) => (isPassing(error) ? entry.message : null));
       app.tell();
@@ -101,8 +108,10 @@ export class MessagePreviews {
   /** @param {import('../../types/frames.js').Frame} frame */
   receive(frame) {
     const me = this.app.store.me?.name;
-    if (frame.type === 'resync' || frame.type === 'renamed' || (frame.type === 'member' && frame.user === me)) this.cache.clear();
+    if (frame.type === 'resync' || frame.type === 'renamed' || (frame.type === 'member' && frame.user === me))
+      this.cache.clear();
     const isInvalid = invalidatedBy(frame, me);
-    for (const [id, { message }] of isInvalid ? this.cache : []) if (isInvalid?.(message ?? { id })) this.cache.delete(id);
+    for (const [id, { message }] of isInvalid ? this.cache : [])
+      if (isInvalid?.(message ?? { id })) this.cache.delete(id);
   }
 }

@@ -24,14 +24,20 @@ export class MessageList {
     this.label = label;
     this.composer = composer;
     // A reply that was also sent to the conversation is marked in the list that shows it.
-    const unread = (/** @type {any} */ message) => (message.thread && (is_thread || message.thread_only) ? on.unreadReply : on.unread)(message);
+    const unread = (/** @type {any} */ message) =>
+      (message.thread && (is_thread || message.thread_only) ? on.unreadReply : on.unread)(message);
     /** @type {Record<string, any>} */
     this.on = { ...on, unread, pick: () => this.actions.react() };
     this.list = h('ol', { class: 'items', oncopy: (/** @type {ClipboardEvent} */ event) => this.copy(event) });
     // New messages are announced separately, so that a screen reader does not read every loaded page.
     this.element = h('div', { role: 'log', 'aria-live': 'off', tabindex: '0', ...attributes }, this.list);
     /** @type {Actions} */
-    this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, label()), is_thread }), () => app.people);
+    this.actions = new Actions(
+      this.list,
+      this.on,
+      () => ({ ...rights(app, label()), is_thread }),
+      () => app.people,
+    );
     this.steps = new Steps(this.element, this.list, this.on);
   }
 
@@ -44,11 +50,25 @@ export class MessageList {
     const { app } = this;
     /** @type {import('../view/message.js').How} */
     const how = {
-      app, target, root, on: this.on, people: app.people, me: app.store.me?.name ?? '', day: new Date().toDateString(),
-      editing: this.composer.editing?.id ?? null, is_held_up: app.pulse.state !== 'connected',
-      original: (id) => app.talk.original(this.label(), id), isCall: (message) => app.store.isCall(message),
+      app,
+      target,
+      root,
+      on: this.on,
+      people: app.people,
+      me: app.store.me?.name ?? '',
+      day: new Date().toDateString(),
+      editing: this.composer.editing?.id ?? null,
+      is_held_up: app.pulse.state !== 'connected',
+      original: (id) => app.talk.original(this.label(), id),
+      isCall: (message) => app.store.isCall(message),
     };
-    reconcile(this.list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+    reconcile(
+      this.list,
+      shown,
+      (row) => row.key,
+      make,
+      (element, row) => update(element, row, how) && this.actions.renewed(element),
+    );
   }
 
   /**
@@ -60,7 +80,11 @@ export class MessageList {
    */
   drawCard(messages, unsent, target, root) {
     const all = rows({ messages }, unsent, { me: this.app.store.me?.name ?? '', marker: null, may_group: false });
-    this.draw(all.filter((row, index) => index > 0 || row.text !== t('day.today')), target, root);
+    this.draw(
+      all.filter((row, index) => index > 0 || row.text !== t('day.today')),
+      target,
+      root,
+    );
   }
 
   clear() {

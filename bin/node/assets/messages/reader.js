@@ -34,10 +34,31 @@ export class Reader {
     this.onMove = onMove;
     /** @type {HTMLElement} */
     this.scroller = log.element;
-    this.place = new Place(this.scroller, log.list, () => this.moved(), (/** @type {boolean} */ isToEnd) => this.scrolledByHand(isToEnd));
+    this.place = new Place(
+      this.scroller,
+      log.list,
+      () => this.moved(),
+      (/** @type {boolean} */ isToEnd) => this.scrolledByHand(isToEnd),
+    );
     this.visits = new Visits();
-    this.up = h('button', { type: 'button', class: 'jump up', hidden: true, 'data-testid': 'jump-unread', onclick: () => this.toFirstUnread() }, icon('up', 18), h('span', {}, t('talk.first_unread')));
-    this.jump = h('button', { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.skipToEnd() }, icon('down', 18), h('span', {}));
+    this.up = h(
+      'button',
+      {
+        type: 'button',
+        class: 'jump up',
+        hidden: true,
+        'data-testid': 'jump-unread',
+        onclick: () => this.toFirstUnread(),
+      },
+      icon('up', 18),
+      h('span', {}, t('talk.first_unread')),
+    );
+    this.jump = h(
+      'button',
+      { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.skipToEnd() },
+      icon('down', 18),
+      h('span', {}),
+    );
     this.element = h('div', { class: 'stage' }, this.up, this.scroller, this.jump);
     this.height = innerHeight;
     /** The height of the header and the bars above the list. @type {number | undefined} */
@@ -67,7 +88,18 @@ export class Reader {
 
   /** Shows another list, or none. @param {Source | null} source */
   open(source) {
-    Object.assign(this, { source, route: null, marker: undefined, target: null, seen: null, wasAttended: true, hadMarker: false, isMarked: false, sought: -1, endSeq: Infinity });
+    Object.assign(this, {
+      source,
+      route: null,
+      marker: undefined,
+      target: null,
+      seen: null,
+      wasAttended: true,
+      hadMarker: false,
+      isMarked: false,
+      sought: -1,
+      endSeq: Infinity,
+    });
     this.sinceMs = this.app.clock.now();
     this.log.clear();
     this.place.reset();
@@ -119,11 +151,17 @@ export class Reader {
     if (list.is_loaded && isMarkerKnown) this.mark(source, list);
     const center = place.held === null ? anchor?.seq : (place.held.seq ?? this.marker ?? undefined);
     // Every new message costs time for each row, so a reader at the end gets little more than a window of them.
-    trimMessages(list, center, () => rowsInUse(this.log.list), center === undefined ? Math.ceil((this.height + 2 * NEAR_PX) / ROW_PX) : undefined);
+    trimMessages(
+      list,
+      center,
+      () => rowsInUse(this.log.list),
+      center === undefined ? Math.ceil((this.height + 2 * NEAR_PX) / ROW_PX) : undefined,
+    );
     // A reader at the end follows a burst page by page, but never follows older history.
     place.has_more = list.more_after;
     if (list.is_loaded && !list.more_after) this.endSeq = list.loaded_upto;
-    if (list.more_after && list.loaded_upto < this.endSeq && this.marker !== undefined && !this.isLoading('newest')) place.is_at_end = false;
+    if (list.more_after && list.loaded_upto < this.endSeq && this.marker !== undefined && !this.isLoading('newest'))
+      place.is_at_end = false;
     draw(this.marker ?? null);
     place.settle(anchor);
     this.moved();
@@ -162,7 +200,8 @@ export class Reader {
   /** Loads the page with the line, if that is to be shown. @param {Source} source @param {List} list */
   seek(source, { messages }) {
     const { marker } = this;
-    if (!this.place.is_held || typeof marker !== 'number' || this.sought === marker || !(messages[0]?.seq > marker + 1)) return;
+    if (!this.place.is_held || typeof marker !== 'number' || this.sought === marker || !(messages[0]?.seq > marker + 1))
+      return;
     this.sought = marker;
     this.app.histories.openUnread(source);
   }
@@ -199,7 +238,10 @@ export class Reader {
     const hasSkipped = this.read(false);
     show(this.up, hasSkipped);
     show(this.jump, !place.is_at_end || list.more_after);
-    say(this.jump.lastElementChild, list.unread > 0 && !hasSkipped ? t('talk.jump', { n: list.unread }) : t('talk.newest'));
+    say(
+      this.jump.lastElementChild,
+      list.unread > 0 && !hasSkipped ? t('talk.jump', { n: list.unread }) : t('talk.newest'),
+    );
   }
 
   /**
@@ -212,13 +254,15 @@ export class Reader {
     if (source === null) return false;
     const list = app.histories.list(source);
     // While the page of a link or of the line is loading, other rows stand in for it.
-    const isIdle = this.marker === undefined || this.isLoading('unread') || this.isLoading('at') || !list.is_member || list.is_left;
+    const isIdle =
+      this.marker === undefined || this.isLoading('unread') || this.isLoading('at') || !list.is_member || list.is_left;
     const shown = isIdle ? null : this.place.shown();
     // After a return, `mark` moves the list first.
     const isAttended = shown !== null && this.wasAttended && (list.read_upto >= list.last_seq || this.isAttended);
     this.seen = shown && isAttended ? seenAfter(this.seen, shown, hasScrolled) : null;
     if (shown === null || list.read_upto >= list.last_seq) return false;
-    if (hasUnreadBefore(list, (this.seen ?? shown).from, (message) => app.store.isNews(list, message))) return list.unread > 0;
+    if (hasUnreadBefore(list, (this.seen ?? shown).from, (message) => app.store.isNews(list, message)))
+      return list.unread > 0;
     if (this.seen) app.seen(source, this.seen.to);
     return false;
   }

@@ -8,8 +8,24 @@ export class StickyDate {
   constructor(scroller, onclick) {
     this.scroller = scroller;
     this.separators = scroller.getElementsByClassName('date');
-    this.element = h('button', { type: 'button', class: 'sticky-date', title: t('older.date'), 'aria-haspopup': 'dialog', 'data-testid': 'sticky-date', hidden: true, onclick }, h('span'), icon('fold', 14));
-    scroller.addEventListener('click', ({ target }) => target instanceof Element && target.matches('.date > span') && onclick());
+    this.element = h(
+      'button',
+      {
+        type: 'button',
+        class: 'sticky-date',
+        title: t('older.date'),
+        'aria-haspopup': 'dialog',
+        'data-testid': 'sticky-date',
+        hidden: true,
+        onclick,
+      },
+      h('span'),
+      icon('fold', 14),
+    );
+    scroller.addEventListener(
+      'click',
+      ({ target }) => target instanceof Element && target.matches('.date > span') && onclick(),
+    );
   }
 
   update() {

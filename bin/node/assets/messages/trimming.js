@@ -16,9 +16,15 @@ export const IN_USE_DISTANCE_MAX = 2_000;
 export function trimMessages(conversation, center = Infinity, inUse = () => [], kept = MESSAGES_KEPT) {
   const { messages } = conversation;
   if (messages.length <= kept + SURPLUS) return;
-  const indexOf = (/** @type {number} */ seq) => Math.max(0, messages.findLastIndex((message) => message.seq <= seq));
+  const indexOf = (/** @type {number} */ seq) =>
+    Math.max(
+      0,
+      messages.findLastIndex((message) => message.seq <= seq),
+    );
   const middle = indexOf(center);
-  const used = inUse().map(indexOf).filter((index) => Math.abs(index - middle) <= IN_USE_DISTANCE_MAX);
+  const used = inUse()
+    .map(indexOf)
+    .filter((index) => Math.abs(index - middle) <= IN_USE_DISTANCE_MAX);
   const start = Math.min(Math.max(0, middle - (kept >> 1)), messages.length - kept);
   // The first row has a header, so a message in use would be rebuilt if it became the first.
   const first = Math.max(0, Math.min(start, ...used.map((index) => index - 1)));
@@ -26,7 +32,8 @@ export function trimMessages(conversation, center = Infinity, inUse = () => [], 
   conversation.messages = messages.slice(first, last + 1);
   conversation.more_before ||= first > 0;
   if (last < messages.length - 1) Object.assign(conversation, { more_after: true, loaded_upto: messages[last].seq });
-  for (const seq of conversation.begun) if (seq < messages[first].seq || seq > messages[last].seq) conversation.begun.delete(seq);
+  for (const seq of conversation.begun)
+    if (seq < messages[first].seq || seq > messages[last].seq) conversation.begun.delete(seq);
 }
 
 /**
@@ -35,8 +42,16 @@ export function trimMessages(conversation, center = Infinity, inUse = () => [], 
  */
 export function rowsInUse(list) {
   const selection = getSelection();
-  const playing = [...list.querySelectorAll('audio'), ...list.querySelectorAll('video')].filter(({ paused }) => !paused);
-  const nodes = [document.activeElement, ...playing, ...(selection?.isCollapsed === false ? [selection.anchorNode, selection.focusNode] : [])];
-  const rows = nodes.filter((node) => list.contains(node)).map((node) => (node instanceof Element ? node : node?.parentElement)?.closest('[data-seq]'));
+  const playing = [...list.querySelectorAll('audio'), ...list.querySelectorAll('video')].filter(
+    ({ paused }) => !paused,
+  );
+  const nodes = [
+    document.activeElement,
+    ...playing,
+    ...(selection?.isCollapsed === false ? [selection.anchorNode, selection.focusNode] : []),
+  ];
+  const rows = nodes
+    .filter((node) => list.contains(node))
+    .map((node) => (node instanceof Element ? node : node?.parentElement)?.closest('[data-seq]'));
   return rows.flatMap((row) => (row ? Number(row.getAttribute('data-seq')) : []));
 }

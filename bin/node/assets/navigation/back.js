@@ -17,7 +17,11 @@ export function closePanelsOnBack(app) {
   app.watch(() => history.state?.position === position && (url = location.href));
 
   // Back from the first entry would leave the page. Browsers honor a new entry only after a gesture.
-  addEventListener('pointerup', () => position === 0 && history.pushState({ ...history.state, position: (position = 1) }, ''), true);
+  addEventListener(
+    'pointerup',
+    () => position === 0 && history.pushState({ ...history.state, position: (position = 1) }, ''),
+    true,
+  );
   addEventListener('hashchange', (event) => ignored > 0 && ignored-- && event.stopImmediatePropagation(), true);
   addEventListener('popstate', ({ state }) => {
     if (state === null) return history.replaceState({ position: (position += 1) }, '');

@@ -15,7 +15,11 @@ const BANNER_MS = 6_000;
 /** The style sheet shows one pane at a time up to this width. */
 export const NARROW = '(max-width:759px)';
 /** @type {{name: string, sign: any, href: string}[]} */
-const TABS = [{ name: 'list', sign: 'home', href: '#/' }, { name: 'dms', sign: 'thread', href: '#/dms' }, { name: 'activity', sign: 'at', href: '#/activity' }];
+const TABS = [
+  { name: 'list', sign: 'home', href: '#/' },
+  { name: 'dms', sign: 'thread', href: '#/dms' },
+  { name: 'activity', sign: 'at', href: '#/activity' },
+];
 
 /** A number for direct messages and mentions, or a dot for other unread messages. */
 class Badge {
@@ -40,9 +44,17 @@ export class TabBar {
     this.narrow.onchange = () => app.tell();
     this.tabs = TABS.map(({ name, sign, href }) => {
       const badge = new Badge(`nav-${name}-badge`);
-      return { name, badge, link: h('a', { href, 'data-testid': `nav-${name}` }, icon(sign, 22), t(`nav.${name}`), ' ', badge.element) };
+      return {
+        name,
+        badge,
+        link: h('a', { href, 'data-testid': `nav-${name}` }, icon(sign, 22), t(`nav.${name}`), ' ', badge.element),
+      };
     });
-    this.element = h('nav', { class: 'tab-bar', 'data-testid': 'tab-bar', 'aria-label': t('nav.label'), hidden: true }, ...this.tabs.map(({ link }) => link));
+    this.element = h(
+      'nav',
+      { class: 'tab-bar', 'data-testid': 'tab-bar', 'aria-label': t('nav.label'), hidden: true },
+      ...this.tabs.map(({ link }) => link),
+    );
   }
 
   update() {
@@ -50,7 +62,10 @@ export class TabBar {
     // A conversation needs the room, and its message box belongs at the bottom.
     show(this.element, this.narrow.matches && app.route.view !== 'conversation');
     if (this.element.hidden) return;
-    const direct = app.store.list().filter(isDirect).reduce((sum, conversation) => sum + urgentIn(app, conversation), 0);
+    const direct = app.store
+      .list()
+      .filter(isDirect)
+      .reduce((sum, conversation) => sum + urgentIn(app, conversation), 0);
     const counts = [{ unread: totals(app).unread, urgent: 0 }, { urgent: direct }, { urgent: activityCount(app) }];
     this.tabs.forEach(({ name, link, badge }, index) => {
       set(link, 'aria-current', app.route.view === name ? 'page' : null);
@@ -65,13 +80,19 @@ export class BackLink {
   constructor(app) {
     this.app = app;
     this.badge = new Badge('back-badge');
-    this.element = h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back'), this.badge.element);
+    this.element = h(
+      'a',
+      { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') },
+      icon('back'),
+      this.badge.element,
+    );
     this.narrow = matchMedia(NARROW);
   }
 
   /** @param {string} view the view that is shown now */
   remember(view) {
-    if (view !== 'conversation') set(this.element, 'href', ['dms', 'activity', 'unreads', 'drafts'].includes(view) ? `#/${view}` : '#/');
+    if (view !== 'conversation')
+      set(this.element, 'href', ['dms', 'activity', 'unreads', 'drafts'].includes(view) ? `#/${view}` : '#/');
   }
 
   /** @param {string} label the open conversation */
@@ -88,7 +109,12 @@ export class ArrivalBanner {
     this.message = null;
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     this.timer = undefined;
-    this.element = h('aside', { class: 'arrival', 'data-testid': 'arrival', 'aria-label': t('nav.arrival'), hidden: true });
+    this.element = h('aside', {
+      class: 'arrival',
+      'data-testid': 'arrival',
+      'aria-label': t('nav.arrival'),
+      hidden: true,
+    });
   }
 
   /** @param {any} message @param {string} title @param {string} text */
@@ -97,7 +123,12 @@ export class ArrivalBanner {
     this.close();
     this.message = message;
     this.route = this.app.route;
-    const link = h('a', { href: placeOf(message), onclick: () => setTimeout(() => this.close()) }, h('b', {}, h('bdi', {}, title)), h('span', { dir: 'auto' }, text));
+    const link = h(
+      'a',
+      { href: placeOf(message), onclick: () => setTimeout(() => this.close()) },
+      h('b', {}, h('bdi', {}, title)),
+      h('span', { dir: 'auto' }, text),
+    );
     this.element.replaceChildren(link, iconButton('close', t('close'), { onclick: () => this.close() }));
     show(this.element, true);
     this.timer = setTimeout(() => this.close(), BANNER_MS);
@@ -106,7 +137,13 @@ export class ArrivalBanner {
   /** The user may reach the message by another way. */
   update() {
     const { label, thread } = this.app.route;
-    if (this.message && this.route !== this.app.route && label === this.message.conversation && (!this.message.thread_only || thread === this.message.thread)) this.close();
+    if (
+      this.message &&
+      this.route !== this.app.route &&
+      label === this.message.conversation &&
+      (!this.message.thread_only || thread === this.message.thread)
+    )
+      this.close();
   }
 
   /** It must not outlive its message. @param {import('../../types/frames.js').Frame} frame */

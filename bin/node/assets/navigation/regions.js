@@ -9,7 +9,9 @@ const TARGETS = ['textarea', '.row-link[aria-current]', '.row-link', 'input', 'b
  * @param {string} selector
  */
 function shown(parent, selector) {
-  return /** @type {HTMLElement[]} */ ([...parent.querySelectorAll(selector)]).filter((element) => element.checkVisibility());
+  return /** @type {HTMLElement[]} */ ([...parent.querySelectorAll(selector)]).filter((element) =>
+    element.checkVisibility(),
+  );
 }
 
 /** @param {1 | -1} step */

@@ -12,27 +12,47 @@ const NEW = '+';
 
 /** @param {string} [value] */
 function nameInput(value) {
-  return input('name', { value, maxlength: NAME_CHARS_MAX, pattern: '.*\\S.*', dir: 'auto', autocapitalize: 'sentences' });
+  return input('name', {
+    value,
+    maxlength: NAME_CHARS_MAX,
+    pattern: '.*\\S.*',
+    dir: 'auto',
+    autocapitalize: 'sentences',
+  });
 }
 
 /** @param {App} app */
 export function openNewSection(app) {
-  openForm({ title: t('sections.new'), action: t('sections.create') }, [field(t('sections.name'), nameInput(), t('sections.note'))], ({ name }) => app.sections.create(name));
+  openForm(
+    { title: t('sections.new'), action: t('sections.create') },
+    [field(t('sections.name'), nameInput(), t('sections.note'))],
+    ({ name }) => app.sections.create(name),
+  );
 }
 
 /** @param {App} app @param {import('../messages/conversation.js').Conversation} conversation */
 export function openSectionChoice(app, conversation) {
   const { sections } = app;
-  const options = [['', t('sections.none')], ...sections.all.map(({ id, name }) => [id, visible(name)]), [NEW, t('sections.new')]];
+  const options = [
+    ['', t('sections.none')],
+    ...sections.all.map(({ id, name }) => [id, visible(name)]),
+    [NEW, t('sections.new')],
+  ];
   const choice = select('section', options, sections.of(conversation) ?? options[1][0]);
   const name = nameInput();
   const nameField = field(t('sections.name'), name);
   const update = () => (nameField.hidden = name.disabled = choice.value !== NEW);
   choice.addEventListener('change', update);
   update();
-  openForm({ title: t('sections.move'), action: t('channel.save') }, [field(t('sections.section'), choice), nameField], async (values) => {
-    await (values.section === NEW ? sections.create(values.name, conversation) : sections.move(conversation, values.section));
-  });
+  openForm(
+    { title: t('sections.move'), action: t('channel.save') },
+    [field(t('sections.section'), choice), nameField],
+    async (values) => {
+      await (values.section === NEW
+        ? sections.create(values.name, conversation)
+        : sections.move(conversation, values.section));
+    },
+  );
 }
 
 /** @param {App} app @param {HTMLElement} anchor @param {string} id */
@@ -45,7 +65,12 @@ export function openSectionMenu(app, anchor, id) {
     testid: `section-${name}`,
     act: () => Promise.resolve(act()).catch((error) => app.toast(error)),
   });
-  const rename = () => openForm({ title: t('sections.rename'), action: t('channel.save') }, [field(t('sections.name'), nameInput(all[index].name))], ({ name }) => app.sections.save({ ...all[index], name }));
+  const rename = () =>
+    openForm(
+      { title: t('sections.rename'), action: t('channel.save') },
+      [field(t('sections.name'), nameInput(all[index].name))],
+      ({ name }) => app.sections.save({ ...all[index], name }),
+    );
   menu(anchor, t('sections.options'), [
     item('edit', 'rename', rename),
     ...(index > 0 ? [item('up', 'up', () => app.sections.shift(id, -1))] : []),

@@ -27,10 +27,12 @@ export class Sections {
 
   /** In their order. @returns {Section[]} */
   get all() {
-    const sections = [...this.app.kept.items].filter(([key]) => key.startsWith(SECTION)).map(([key, value]) => {
-      const [position, ...name] = value.split(' ');
-      return { id: key.slice(SECTION.length), position: Number(position) || 0, name: name.join(' ') };
-    });
+    const sections = [...this.app.kept.items]
+      .filter(([key]) => key.startsWith(SECTION))
+      .map(([key, value]) => {
+        const [position, ...name] = value.split(' ');
+        return { id: key.slice(SECTION.length), position: Number(position) || 0, name: name.join(' ') };
+      });
     return sections.sort((one, other) => one.position - other.position || one.id.localeCompare(other.id));
   }
 
@@ -60,7 +62,11 @@ export class Sections {
     const from = all.findIndex((section) => section.id === id);
     if (!all[from + step]) return;
     all.splice(from + step, 0, ...all.splice(from, 1));
-    await this.app.kept.putAll(all.flatMap((section, position) => (section.position === position ? [] : [preferenceOf({ ...section, position })])));
+    await this.app.kept.putAll(
+      all.flatMap((section, position) =>
+        section.position === position ? [] : [preferenceOf({ ...section, position })],
+      ),
+    );
   }
 
   /** Its conversations return to their usual places. @param {string} id */
@@ -77,7 +83,8 @@ export class Sections {
   async move({ id }, section, others = []) {
     const { kept, store, listing, pending } = this.app;
     // The entry of a permanently deleted channel is still stored.
-    const mayPrune = section !== '' && listing.is_loaded && !pending.items.some(({ action }) => action === 'delete_channel');
+    const mayPrune =
+      section !== '' && listing.is_loaded && !pending.items.some(({ action }) => action === 'delete_channel');
     const current = new Set(store.list().map((conversation) => MEMBER + conversation.id));
     const stale = mayPrune ? [...kept.items.keys()].filter((key) => key.startsWith(MEMBER) && !current.has(key)) : [];
     for (const key of stale) await kept.put(key, '');
@@ -87,7 +94,8 @@ export class Sections {
   /** An account has few preferences, so a conversation that the user has left gives up its own. @param {import('../../types/frames.js').Frame} frame */
   async receive({ type, user, change, conversation }) {
     const { store, kept, pending } = this.app;
-    const left = type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);
+    const left =
+      type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);
     if (!left || !kept.items.has(MEMBER + left.id)) return;
     // A deleted channel may be restored.
     await pending.load();

@@ -17,14 +17,17 @@ export function recentConversations(app, limit) {
     return urgentIn(app, one) > 0 ? 0 : one.unread > 0 && !app.kept.isQuiet(one) ? 1 : 2;
   };
   const open = app.store.list().filter(({ label }) => !app.channels.get(label)?.archived);
-  return open.sort((one, other) => rank(one) - rank(other)).slice(0, limit).map(({ label, people, unread }) => ({
-    key: `recent-${label}`,
-    label,
-    called: app.called(label) === label.slice(1) ? '' : app.called(label),
-    note: unread > 0 ? t('talk.jump', { n: unread }) : '',
-    is_group: people.length > 0,
-    is_private: app.channels.get(label)?.private,
-  }));
+  return open
+    .sort((one, other) => rank(one) - rank(other))
+    .slice(0, limit)
+    .map(({ label, people, unread }) => ({
+      key: `recent-${label}`,
+      label,
+      called: app.called(label) === label.slice(1) ? '' : app.called(label),
+      note: unread > 0 ? t('talk.jump', { n: unread }) : '',
+      is_group: people.length > 0,
+      is_private: app.channels.get(label)?.private,
+    }));
 }
 
 /**
@@ -34,7 +37,10 @@ export function recentConversations(app, limit) {
  */
 export function matchesChannel({ name, title = '' }, query) {
   const words = query.split(/[\s#._-]+/).filter(Boolean);
-  return words.length > 0 && words.every((word) => matchesPerson({ name, display_name: `${name} ${title}`.replace(/[._]/g, ' ') }, word));
+  return (
+    words.length > 0 &&
+    words.every((word) => matchesPerson({ name, display_name: `${name} ${title}`.replace(/[._]/g, ' ') }, word))
+  );
 }
 
 /**
@@ -44,8 +50,14 @@ export function matchesChannel({ name, title = '' }, query) {
  * @param {number} limit
  */
 export function knownChannels(app, query, limit) {
-  const joined = app.channelNames.joined().map((name) => app.channels.get(`#${name}`) ?? { name, title: app.store.conversation(`#${name}`).title, member: true });
-  return [...new Set([...joined, ...app.channels.values()])].filter((channel) => !channel.people && matchesChannel(channel, query)).slice(0, limit);
+  const joined = app.channelNames
+    .joined()
+    .map(
+      (name) => app.channels.get(`#${name}`) ?? { name, title: app.store.conversation(`#${name}`).title, member: true },
+    );
+  return [...new Set([...joined, ...app.channels.values()])]
+    .filter((channel) => !channel.people && matchesChannel(channel, query))
+    .slice(0, limit);
 }
 
 /**
@@ -54,12 +66,24 @@ export function knownChannels(app, query, limit) {
  * @param {string} query
  */
 export function directPartners({ store, people }, query) {
-  const names = store.list().filter(({ label }) => label.startsWith('@')).map(({ label }) => label.slice(1));
-  return names.filter((name) => people.isListed(name)).map((name) => ({ ...people.known.get(name), name })).filter((person) => matchesPerson(person, query));
+  const names = store
+    .list()
+    .filter(({ label }) => label.startsWith('@'))
+    .map(({ label }) => label.slice(1));
+  return names
+    .filter((name) => people.isListed(name))
+    .map((name) => ({ ...people.known.get(name), name }))
+    .filter((person) => matchesPerson(person, query));
 }
 
 /** Returns the views whose names begin with the query, which needs three letters. @param {string} query */
 export function matchingViews(query) {
-  const views = ['unreads', 'threads', 'activity', 'scheduled'].map((view) => ({ view, label: `/${view}`, called: t(`feed.${view}`) }));
-  return views.filter(({ view, called }) => query.length >= 3 && matchesPerson({ name: view, display_name: called }, query));
+  const views = ['unreads', 'threads', 'activity', 'scheduled'].map((view) => ({
+    view,
+    label: `/${view}`,
+    called: t(`feed.${view}`),
+  }));
+  return views.filter(
+    ({ view, called }) => query.length >= 3 && matchesPerson({ name: view, display_name: called }, query),
+  );
 }

@@ -15,7 +15,10 @@ let cached = compile('');
  * @param {{text: string | null, rich?: import('../formatting/rich.js').RichNode[]}} message
  */
 export function hasKeyword(list, message) {
-  return Boolean(list) && [message.text ?? '', visibleText(treeOf(message))].some((text) => keywordRanges(list, text).length > 0);
+  return (
+    Boolean(list) &&
+    [message.text ?? '', visibleText(treeOf(message))].some((text) => keywordRanges(list, text).length > 0)
+  );
 }
 
 /**
@@ -38,11 +41,14 @@ export function keywordRanges(list, text) {
  */
 export function patternRanges({ words, literals }, text) {
   // Only a text with other letters than ASCII can have a second spelling.
-  const spellings = (/^[\t-~]*$/.test(text) ? [false] : [false, true]).map((isSpelledOut) => normalize(text, isSpelledOut));
+  const spellings = (/^[\t-~]*$/.test(text) ? [false] : [false, true]).map((isSpelledOut) =>
+    normalize(text, isSpelledOut),
+  );
   const ranges = spellings.flatMap((spelling) => find(spelling, words, () => true));
   if (literals.length > 0) {
     const folded = foldCase(text);
-    const isBoundary = (/** @type {number} */ at) => ![folded.text[at - 1], folded.text[at]].every((char) => char && classOf(char) === 'letter');
+    const isBoundary = (/** @type {number} */ at) =>
+      ![folded.text[at - 1], folded.text[at]].every((char) => char && classOf(char) === 'letter');
     ranges.push(...find(folded, literals, isBoundary));
   }
   return ranges.sort(([one], [other]) => one - other);
@@ -54,7 +60,10 @@ export function compile(list) {
   const compiled = { list, words: [], literals: [] };
   for (const keyword of list.split(',').filter(Boolean)) {
     if (ends(keyword).includes('separator')) compiled.literals.push(foldCase(keyword).text);
-    else compiled.words.push(...new Set([false, true].flatMap((isSpelledOut) => wholeWords(normalize(keyword, isSpelledOut).text.trim()))));
+    else
+      compiled.words.push(
+        ...new Set([false, true].flatMap((isSpelledOut) => wholeWords(normalize(keyword, isSpelledOut).text.trim()))),
+      );
   }
   return compiled;
 }
@@ -82,7 +91,8 @@ function find({ text, origins }, patterns, isBoundary) {
   for (const pattern of patterns.filter((it) => it.trim() !== '')) {
     const [first, last] = [pattern.length - pattern.trimStart().length, pattern.trimEnd().length - 1];
     for (let at = text.indexOf(pattern); at >= 0; at = text.indexOf(pattern, at + 1)) {
-      if (isBoundary(at) && isBoundary(at + pattern.length)) ranges.push([origins[at + first][0], origins[at + last][1]]);
+      if (isBoundary(at) && isBoundary(at + pattern.length))
+        ranges.push([origins[at + first][0], origins[at + last][1]]);
     }
   }
   return ranges;

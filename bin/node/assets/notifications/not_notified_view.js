@@ -27,7 +27,13 @@ export class NotNotified {
   update(label, thread) {
     const notes = this.app.not_notified.filter((note) => note.conversation === label && note.thread === thread);
     const rows = notes.length > ROWS_MAX ? [notes] : notes.map((note) => [note]);
-    reconcile(this.element, rows, (row) => `${label} ${row.map(({ name }) => name)}`, (row) => this.row(row), () => {});
+    reconcile(
+      this.element,
+      rows,
+      (row) => `${label} ${row.map(({ name }) => name)}`,
+      (row) => this.row(row),
+      () => {},
+    );
   }
 
   /** @param {Missed[]} notes */
@@ -37,15 +43,20 @@ export class NotNotified {
     const names = notes.map((note) => note.name);
     const isChannel = conversation.startsWith('#') && !app.channels.get(conversation)?.people;
     const addable = names.filter((user) => isChannel && !app.team.is_guest && !app.people.isSuspended(user));
-    const describe = (/** @type {string} */ user) => t(app.people.isSuspended(user) ? 'missed.suspended' : 'missed.outside', { name: visible(app.people.called(user)) });
-    const list = () => dialog('not-notified-dialog', t('missed.title'), ...names.map((user) => h('p', {}, describe(user))));
+    const describe = (/** @type {string} */ user) =>
+      t(app.people.isSuspended(user) ? 'missed.suspended' : 'missed.outside', {
+        name: visible(app.people.called(user)),
+      });
+    const list = () =>
+      dialog('not-notified-dialog', t('missed.title'), ...names.map((user) => h('p', {}, describe(user))));
     const isOne = notes.length === 1;
     return h(
       'p',
       { 'data-testid': 'not-notified', 'data-user': isOne && name },
       h('span', {}, isOne ? describe(name) : t('missed.many', { count: notes.length })),
       !isOne && button('show-mentioned', t('missed.show'), list),
-      addable.length > 0 && button('add-mentioned', t(isOne ? 'missed.add' : 'missed.all'), () => this.add(conversation, addable)),
+      addable.length > 0 &&
+        button('add-mentioned', t(isOne ? 'missed.add' : 'missed.all'), () => this.add(conversation, addable)),
       iconButton('close', t('close'), { onclick: () => this.dismiss(conversation, names) }),
     );
   }
@@ -65,7 +76,9 @@ export class NotNotified {
   /** @param {string} conversation @param {string[]} names */
   dismiss(conversation, names) {
     const { app } = this;
-    app.not_notified = app.not_notified.filter((note) => note.conversation !== conversation || !names.includes(note.name));
+    app.not_notified = app.not_notified.filter(
+      (note) => note.conversation !== conversation || !names.includes(note.name),
+    );
     app.tell();
   }
 }

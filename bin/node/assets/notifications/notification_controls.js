@@ -25,7 +25,11 @@ export class NotificationControls {
     this.pause = h('small', { class: 'muted', 'data-testid': 'pause-state' });
     this.days = h('small', { class: 'muted', 'data-testid': 'days-state' });
     this.keywords = h('small', { class: 'muted', 'data-testid': 'keywords-state' });
-    const row = (/** @type {string} */ name, /** @type {HTMLElement} */ state, /** @type {(app: App, anchor: HTMLElement) => void} */ open) => {
+    const row = (
+      /** @type {string} */ name,
+      /** @type {HTMLElement} */ state,
+      /** @type {(app: App, anchor: HTMLElement) => void} */ open,
+    ) => {
       const change = button(`${name}-change`, t('controls.change'), () => open(app, change));
       change.setAttribute('aria-label', `${t('controls.change')}: ${t(`controls.${name}`)}`);
       return h('div', { class: 'choice' }, h('span', {}, h('b', {}, t(`controls.${name}`)), state), change);
@@ -33,10 +37,31 @@ export class NotificationControls {
     /** It is shown with the other quiet hours. */
     this.daysRow = row('days', this.days, openDays);
     const levels = ['all', 'mentions', 'none'].map((value) => h('option', { value }, t(`notify.${value}`)));
-    this.level = h('select', { 'data-testid': 'default-level', onchange: () => app.kept.set('notify', this.level.value) }, ...levels);
-    this.sound = h('input', { type: 'checkbox', 'data-testid': 'sound', onchange: () => (setSound(this.sound.checked), playTone()) });
-    const choice = (/** @type {string} */ name, /** @type {HTMLElement} */ control) => h('label', { class: 'choice' }, h('span', {}, h('b', {}, t(`controls.${name}`)), h('small', { class: 'muted' }, t(`controls.${name}.text`))), control);
-    this.element = h('div', { class: 'panel notification-controls' }, choice('level', this.level), choice('sound', this.sound), row('pause', this.pause, openPause), row('keywords', this.keywords, openKeywords));
+    this.level = h(
+      'select',
+      { 'data-testid': 'default-level', onchange: () => app.kept.set('notify', this.level.value) },
+      ...levels,
+    );
+    this.sound = h('input', {
+      type: 'checkbox',
+      'data-testid': 'sound',
+      onchange: () => (setSound(this.sound.checked), playTone()),
+    });
+    const choice = (/** @type {string} */ name, /** @type {HTMLElement} */ control) =>
+      h(
+        'label',
+        { class: 'choice' },
+        h('span', {}, h('b', {}, t(`controls.${name}`)), h('small', { class: 'muted' }, t(`controls.${name}.text`))),
+        control,
+      );
+    this.element = h(
+      'div',
+      { class: 'panel notification-controls' },
+      choice('level', this.level),
+      choice('sound', this.sound),
+      row('pause', this.pause, openPause),
+      row('keywords', this.keywords, openKeywords),
+    );
   }
 
   update() {
@@ -46,7 +71,9 @@ export class NotificationControls {
     [this.level.value, this.sound.checked] = [app.kept.defaultLevel, isSoundOn()];
     const days = WEEK.flatMap((day) => {
       const value = items.get(`quiet:${DAYS[day]}`);
-      return value ? `${dayName(day)}: ${DAY_MODES[value] ? t(`controls.day.${DAY_MODES[value]}`) : visible(value)}` : [];
+      return value
+        ? `${dayName(day)}: ${DAY_MODES[value] ? t(`controls.day.${DAY_MODES[value]}`) : visible(value)}`
+        : [];
     });
     say(this.pause, pauseText(app, app.store.me?.name ?? '') || t('controls.pause.none'));
     say(this.days, days.join(', ') || t('controls.days.none'));
@@ -67,7 +94,8 @@ export function openPause(app, anchor) {
     sign: until ? 'mute' : 'bell',
     text: t(`controls.pause.${name}`),
     testid: `pause-${name}`,
-    act: () => app.api.call('PUT', '/v1/me/pause', { until: until?.toISOString() ?? null }).catch((error) => app.toast(error)),
+    act: () =>
+      app.api.call('PUT', '/v1/me/pause', { until: until?.toISOString() ?? null }).catch((error) => app.toast(error)),
   });
   const pauses = PAUSE_MINUTES.map((minutes) => item(minutes, new Date(now + minutes * MINUTE_MS)));
   const resume = pauseText(app, app.store.me?.name ?? '') ? [item('off', null)] : [];
@@ -81,23 +109,40 @@ function dayName(day) {
 
 /** @param {App} app */
 function openDays({ kept }) {
-  const options = [...Object.entries(DAY_MODES), ['custom', 'custom']].map(([value, name]) => [value, t(`controls.day.${name}`)]);
+  const options = [...Object.entries(DAY_MODES), ['custom', 'custom']].map(([value, name]) => [
+    value,
+    t(`controls.day.${name}`),
+  ]);
   const rows = WEEK.map((day) => {
     const value = kept.items.get(`quiet:${DAYS[day]}`) ?? '';
     const mode = select(DAYS[day], options, DAY_MODES[value] ? value : 'custom');
     const hours = DAY_MODES[value] ? (kept.quietHours ?? ['18:00', '09:00']) : value.split('-');
-    const ends = ['from', 'to'].map((end, at) => input(`${DAYS[day]}-${end}`, { type: 'time', value: hours[at], 'aria-label': `${dayName(day)}: ${t(`calling.${end}`)}` }));
+    const ends = ['from', 'to'].map((end, at) =>
+      input(`${DAYS[day]}-${end}`, {
+        type: 'time',
+        value: hours[at],
+        'aria-label': `${dayName(day)}: ${t(`calling.${end}`)}`,
+      }),
+    );
     const times = h('fieldset', { class: 'two' }, ...ends);
     const update = () => (times.hidden = times.disabled = mode.value !== 'custom');
     mode.addEventListener('change', update);
     update();
     return h('div', { class: 'quiet-day' }, h('label', { class: 'choice' }, dayName(day), mode), times);
   });
-  openForm({ title: t('controls.days'), action: t('channel.save') }, [h('p', { class: 'muted' }, t('controls.days.note')), ...rows], async (values) => {
-    if (DAYS.some((day) => values[day] === 'custom' && values[`${day}-from`] === values[`${day}-to`])) throw new ApiError(400, 'quiet_hours_empty');
-    const days = DAYS.map((day) => [`quiet:${day}`, values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day]]);
-    await kept.putAll(days.filter(([key, value]) => value !== (kept.items.get(key) ?? '')));
-  });
+  openForm(
+    { title: t('controls.days'), action: t('channel.save') },
+    [h('p', { class: 'muted' }, t('controls.days.note')), ...rows],
+    async (values) => {
+      if (DAYS.some((day) => values[day] === 'custom' && values[`${day}-from`] === values[`${day}-to`]))
+        throw new ApiError(400, 'quiet_hours_empty');
+      const days = DAYS.map((day) => [
+        `quiet:${day}`,
+        values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day],
+      ]);
+      await kept.putAll(days.filter(([key, value]) => value !== (kept.items.get(key) ?? '')));
+    },
+  );
 }
 
 /** @param {App} app */
@@ -108,9 +153,16 @@ function keywordsOf(app) {
 /** @param {App} app */
 function openKeywords(app) {
   const list = h('textarea', { name: 'keywords', rows: '3', dir: 'auto' }, keywordsOf(app));
-  openForm({ title: t('controls.keywords'), action: t('channel.save') }, [field(t('controls.keywords.label'), list, t('controls.keywords.note'))], async (values) => {
-    // Arabic, Chinese and Japanese have their own commas.
-    const keywords = values.keywords.split(/[\n,\u060c\u3001\uff0c]/).map((word) => word.trim()).filter(Boolean);
-    await app.api.call('PUT', '/v1/me/keywords', { keywords });
-  });
+  openForm(
+    { title: t('controls.keywords'), action: t('channel.save') },
+    [field(t('controls.keywords.label'), list, t('controls.keywords.note'))],
+    async (values) => {
+      // Arabic, Chinese and Japanese have their own commas.
+      const keywords = values.keywords
+        .split(/[\n,\u060c\u3001\uff0c]/)
+        .map((word) => word.trim())
+        .filter(Boolean);
+      await app.api.call('PUT', '/v1/me/keywords', { keywords });
+    },
+  );
 }

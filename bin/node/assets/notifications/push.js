@@ -23,7 +23,8 @@ const TEST_TIMEOUT_MS = 15_000;
 /** Whether this is iOS or iPadOS outside an installed app, where Web Push does not exist. */
 export function needsHomeScreen() {
   // An iPad identifies itself as a Mac.
-  const isIos = /iPhone|iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
+  const isIos =
+    /iPhone|iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
   return isIos && !(/** @type {{standalone?: boolean}} */ (navigator).standalone);
 }
 
@@ -94,7 +95,10 @@ export class Push {
   /** Leaves nothing for the browser's next user. The opt-in stays for this account's next sign-in. */
   signedOut() {
     if (!this.worker) return;
-    this.worker.getNotifications().then((shown) => shown.forEach((notification) => notification.close()), () => {});
+    this.worker.getNotifications().then(
+      (shown) => shown.forEach((notification) => notification.close()),
+      () => {},
+    );
     if (loadOptIn()) this.exclusively(() => this.unsubscribe()).catch(() => {});
   }
 
@@ -135,7 +139,11 @@ export class Push {
     const { api } = this.app;
     const { user, session: signIn } = api;
     /** @type {[TeamPush, {items: Device[]}, {items: {id: string, current: boolean}[]}]} */
-    const [team, devices, sessions] = await Promise.all([api.get('/v1/push'), api.get('/v1/me/push'), api.get('/v1/me/sessions')]);
+    const [team, devices, sessions] = await Promise.all([
+      api.get('/v1/push'),
+      api.get('/v1/me/push'),
+      api.get('/v1/me/sessions'),
+    ]);
     const session = sessions.items.find(({ current }) => current)?.id;
     if (!team.enabled || !team.public_key || !this.worker || !user || !session) return;
     const subscription = await browserSubscription(this.worker.pushManager, team.public_key);
@@ -147,7 +155,11 @@ export class Push {
       if (!isListed && !isReplaced && session === previous.session) return this.optOut();
       if (isListed && isReplaced) await this.deleteDevice(previous.id);
     }
-    const { id } = await api.post('/v1/me/push', { ...subscription.toJSON(), utc_offset: utcOffset(), language: language() });
+    const { id } = await api.post('/v1/me/push', {
+      ...subscription.toJSON(),
+      utc_offset: utcOffset(),
+      language: language(),
+    });
     localStorage.setItem(OPT_IN, JSON.stringify({ user, session, id, endpoint: subscription.endpoint }));
     const { key, value } = nextClockChange(this.app.clock.now());
     if ((this.app.kept.items.get(key) ?? '') !== value) await this.app.kept.set(key, value);
@@ -190,7 +202,8 @@ async function browserSubscription(manager, publicKey) {
   const key = Uint8Array.from(atob(publicKey.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
   const subscribe = async () => {
     const existing = await manager.getSubscription();
-    if (existing && new Uint8Array(existing.options.applicationServerKey ?? new ArrayBuffer(0)).join() === key.join()) return existing;
+    if (existing && new Uint8Array(existing.options.applicationServerKey ?? new ArrayBuffer(0)).join() === key.join())
+      return existing;
     await existing?.unsubscribe();
     return manager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
   };

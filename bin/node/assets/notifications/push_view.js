@@ -22,14 +22,23 @@ export class PushPanel {
     this.isBusy = false;
     this.summary = h('p', { class: 'muted', role: 'status', 'data-testid': 'push-state' });
     const steps = [t('push.install.share'), t('push.install.add'), t('push.install.open')];
-    this.steps = h('ol', { class: 'push-steps', 'data-testid': 'push-steps' }, ...steps.map((step) => h('li', {}, step)));
+    this.steps = h(
+      'ol',
+      { class: 'push-steps', 'data-testid': 'push-steps' },
+      ...steps.map((step) => h('li', {}, step)),
+    );
     this.toggle = button('push-toggle', '', () => this.run(() => this.turnOnOrOff()));
     this.list = h('ul', { class: 'integration-rows' });
     this.devices = h('div', { class: 'push-devices' }, h('h3', {}, t('push.devices')), this.list);
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'push-error' });
     this.done = h('p', { class: 'done', role: 'status', 'data-testid': 'push-done' });
     const parts = [this.summary, this.steps, this.toggle, this.devices, this.error, this.done];
-    this.element = h('div', { class: 'panel push-panel', 'data-testid': 'push' }, h('h2', {}, t('push.title')), ...parts);
+    this.element = h(
+      'div',
+      { class: 'panel push-panel', 'data-testid': 'push' },
+      h('h2', {}, t('push.title')),
+      ...parts,
+    );
   }
 
   /** Clears the panel, so that the next update reloads it. */
@@ -94,7 +103,11 @@ export class PushPanel {
     show(this.toggle, state === 'on' || state === 'off');
     say(this.toggle, this.isBusy ? t('moment') : t(state === 'on' ? 'push.off' : 'push.on'));
     show(this.devices, devices.length > 0);
-    showRows(this.list, 'push-device', devices.map((device) => this.row(device)));
+    showRows(
+      this.list,
+      'push-device',
+      devices.map((device) => this.row(device)),
+    );
   }
 
   /**

@@ -64,7 +64,11 @@ function playNotes(frequencies) {
   const context = (audio ??= new AudioContext());
   context.resume();
   for (const [index, frequency] of frequencies.entries()) {
-    const [note, volume, start] = [new OscillatorNode(context, { frequency }), new GainNode(context), context.currentTime + index * NOTE_S];
+    const [note, volume, start] = [
+      new OscillatorNode(context, { frequency }),
+      new GainNode(context),
+      context.currentTime + index * NOTE_S,
+    ];
     volume.gain.setValueAtTime(0.2, start).exponentialRampToValueAtTime(0.001, start + 3 * NOTE_S);
     note.connect(volume).connect(context.destination);
     note.start(start);

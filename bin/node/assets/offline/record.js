@@ -51,8 +51,12 @@ export function isUsable({ build, contactMs, expiresMs }, nowMs) {
  * @param {App} app
  */
 export function keptConversations({ store, route }) {
-  const rank = (/** @type {Conversation} */ it) => (it.label === route.label ? 0 : it.mentions > 0 || (isDirect(it) && it.unread > 0) ? 1 : isDirect(it) ? 2 : 3);
-  const candidates = store.list().slice(0, LISTED_MAX).filter(({ is_closed }) => !is_closed);
+  const rank = (/** @type {Conversation} */ it) =>
+    it.label === route.label ? 0 : it.mentions > 0 || (isDirect(it) && it.unread > 0) ? 1 : isDirect(it) ? 2 : 3;
+  const candidates = store
+    .list()
+    .slice(0, LISTED_MAX)
+    .filter(({ is_closed }) => !is_closed);
   return candidates.sort((one, other) => rank(one) - rank(other)).slice(0, KEPT_CONVERSATIONS_MAX);
 }
 
@@ -67,20 +71,46 @@ export function takeSnapshot(app, policy, contactMs) {
   const aheadMs = app.clock.now() - Date.now();
   const expiresMs = Math.min(contactMs + policy.erase_within * 1_000, Date.parse(policy.session_expires) - aheadMs);
   // Without its id, a message that is written offline could go to another channel that has taken the name.
-  const listed = store.list().filter(({ label, id }) => id !== undefined || label.startsWith('@')).slice(0, LISTED_MAX);
+  const listed = store
+    .list()
+    .filter(({ label, id }) => id !== undefined || label.startsWith('@'))
+    .slice(0, LISTED_MAX);
   const kept = keptConversations(app);
   const conversations = listed.map((conversation) => {
     const { label, id, title, unread, mentions, read_upto, last_seq, activity, place, is_closed } = conversation;
-    const entry = { label, id, title, people: conversation.people, unread, mentions, read_upto, last_seq, activity, place, is_closed };
+    const entry = {
+      label,
+      id,
+      title,
+      people: conversation.people,
+      unread,
+      mentions,
+      read_upto,
+      last_seq,
+      activity,
+      place,
+      is_closed,
+    };
     // A channel has its own retention.
     const rules = label.startsWith('#') ? app.channels.get(label) : policy;
     if (!kept.includes(conversation) || !rules || !app.histories.isFollowed(label)) return entry;
     const oldestMs = expiresMs + aheadMs - (rules.retention ?? Infinity) * 1_000;
-    const messages = conversation.messages.slice(-KEPT_MESSAGES_MAX).filter(({ time }) => !(Date.parse(time ?? '') <= oldestMs));
+    const messages = conversation.messages
+      .slice(-KEPT_MESSAGES_MAX)
+      .filter(({ time }) => !(Date.parse(time ?? '') <= oldestMs));
     const last = conversation.more_after ? null : (messages.at(-1) ?? null);
-    return { ...entry, messages, last, more_before: conversation.more_before || messages.length < conversation.messages.length };
+    return {
+      ...entry,
+      messages,
+      last,
+      more_before: conversation.more_before || messages.length < conversation.messages.length,
+    };
   });
-  const shown = conversations.flatMap((it) => [it.label.slice(1), ...it.people, ...('messages' in it ? it.messages.flatMap(({ author = '', mentions = [] }) => [author, ...mentions]) : [])]);
+  const shown = conversations.flatMap((it) => [
+    it.label.slice(1),
+    ...it.people,
+    ...('messages' in it ? it.messages.flatMap(({ author = '', mentions = [] }) => [author, ...mentions]) : []),
+  ]);
   const me = /** @type {Snapshot['me']} */ (store.me);
   return {
     build: pageBuild(),
@@ -91,8 +121,12 @@ export function takeSnapshot(app, policy, contactMs) {
     contactMs,
     expiresMs,
     conversations,
-    channels: new Map(listed.flatMap(({ label }) => (app.channels.has(label) ? [[label, app.channels.get(label)]] : []))),
-    names: new Map([me.name, ...shown].filter((name) => people.called(name) !== name).map((name) => [name, people.called(name)])),
+    channels: new Map(
+      listed.flatMap(({ label }) => (app.channels.has(label) ? [[label, app.channels.get(label)]] : [])),
+    ),
+    names: new Map(
+      [me.name, ...shown].filter((name) => people.called(name) !== name).map((name) => [name, people.called(name)]),
+    ),
     preferences: app.kept.items,
   };
 }
@@ -107,7 +141,13 @@ export function fillStore(app, { me, conversations, channels }) {
   store.me = me;
   for (const { messages, ...entry } of conversations) {
     const conversation = Object.assign(store.conversation(entry.label), entry, { is_member: true });
-    if (messages) Object.assign(conversation, { messages: messages.map((message) => store.cache.put(message)), loaded_upto: messages.at(-1)?.seq ?? 0, is_loaded: true, is_stale: true });
+    if (messages)
+      Object.assign(conversation, {
+        messages: messages.map((message) => store.cache.put(message)),
+        loaded_upto: messages.at(-1)?.seq ?? 0,
+        is_loaded: true,
+        is_stale: true,
+      });
     app.people.hear(messages ?? []);
   }
   for (const [label, channel] of channels) app.channels.set(label, channel);

@@ -11,7 +11,12 @@ export class SnapshotChoice {
     /** @type {HTMLInputElement} */
     this.box = h('input', { type: 'checkbox', 'data-testid': 'keep-messages', onchange });
     this.note = h('small', { class: 'muted' });
-    this.element = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('snapshot.title')), this.note), this.box);
+    this.element = h(
+      'label',
+      { class: 'panel choice' },
+      h('span', {}, h('b', {}, t('snapshot.title')), this.note),
+      this.box,
+    );
   }
 
   update() {

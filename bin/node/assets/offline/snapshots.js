@@ -92,7 +92,11 @@ export class Snapshots {
     const { app, shown } = this;
     if (shown === null) return null;
     const { label } = app.route;
-    const page = label && app.histories.ask(label, app.histories.viewQuery(label)).catch((/** @type {any} */ error) => (isPassing(error) ? Promise.reject(error) : null));
+    const page =
+      label &&
+      app.histories
+        .ask(label, app.histories.viewQuery(label))
+        .catch((/** @type {any} */ error) => (isPassing(error) ? Promise.reject(error) : null));
     const [{ items }, messages] = await Promise.all([loadPages(app, '/v1/conversations', Infinity), page]);
     return () => {
       this.shown = null;
@@ -117,7 +121,13 @@ export class Snapshots {
   get isCurrent() {
     const { is_connected, listing, live, pulse } = this.app;
     // After a sleep, the socket looks open until its heartbeat is missed.
-    return is_connected && listing.is_loaded && pulse.state === 'connected' && Date.now() <= live.due_ms && pulse.cluster !== null;
+    return (
+      is_connected &&
+      listing.is_loaded &&
+      pulse.state === 'connected' &&
+      Date.now() <= live.due_ms &&
+      pulse.cluster !== null
+    );
   }
 
   /** Asks what the team allows, loads the conversations that are missing, and writes the snapshot. */
@@ -176,7 +186,10 @@ export class Snapshots {
 }
 
 function isInstalled() {
-  return matchMedia('(display-mode:standalone)').matches || /** @type {{standalone?: boolean}} */ (navigator).standalone === true;
+  return (
+    matchMedia('(display-mode:standalone)').matches ||
+    /** @type {{standalone?: boolean}} */ (navigator).standalone === true
+  );
 }
 
 /** @returns {{name: string, isOn: boolean} | null} */

@@ -17,7 +17,8 @@ function connect() {
   return new Promise((resolve, reject) => {
     const request = indexedDB.open(NAME, VERSION);
     request.onupgradeneeded = () => {
-      for (const name of STORES) request.result.createObjectStore(name, { keyPath: 'key' }).createIndex('owner', 'owner');
+      for (const name of STORES)
+        request.result.createObjectStore(name, { keyPath: 'key' }).createIndex('owner', 'owner');
     };
     request.onsuccess = () => {
       request.result.onversionchange = () => request.result.close();
@@ -59,5 +60,7 @@ export async function transact(name, owner, change) {
  * @param {string} owner
  */
 export function clearAccount(owner) {
-  return Promise.allSettled(STORES.map((name) => transact(name, owner, (records, store) => records.forEach(({ key }) => store.delete(key)))));
+  return Promise.allSettled(
+    STORES.map((name) => transact(name, owner, (records, store) => records.forEach(({ key }) => store.delete(key)))),
+  );
 }

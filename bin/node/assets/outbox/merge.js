@@ -14,8 +14,24 @@
 /** @typedef {import('../store.js').Outgoing & Origin} Unsent */
 
 const FIELDS = /** @type {const} */ ([
-  'key', 'owner', 'cluster', 'conversation_id', 'first_to', 'position', 'uploads',
-  'request_id', 'after', 'to', 'text', 'reply_to', 'files', 'thread_only', 'above', 'time_ms', 'state', 'is_refused',
+  'key',
+  'owner',
+  'cluster',
+  'conversation_id',
+  'first_to',
+  'position',
+  'uploads',
+  'request_id',
+  'after',
+  'to',
+  'text',
+  'reply_to',
+  'files',
+  'thread_only',
+  'above',
+  'time_ms',
+  'state',
+  'is_refused',
 ]);
 
 /** @typedef {Pick<Unsent, typeof FIELDS[number] | 'error'>} StoredMessage */
@@ -65,7 +81,8 @@ export function merge(local, stored, base) {
     result.messages.push(own ?? fromRecord(record));
     if (!own || fingerprint(own) === fingerprint(record)) continue;
     if (fingerprint(record) === base.get(record.key)) result.changed.push(own);
-    else Object.assign(own, toRecord(record), { is_in_flight: own.is_in_flight && own.request_id === record.request_id });
+    else
+      Object.assign(own, toRecord(record), { is_in_flight: own.is_in_flight && own.request_id === record.request_id });
   }
   for (const own of remaining.values()) {
     // Otherwise another tab has sent or discarded it.

@@ -52,9 +52,21 @@ export class Outbox {
     // Another tab has changed the messages, or has removed the upload with this key.
     this.tabs.onmessage = ({ data: key }) => (key === null ? this.sync() : app.files.removedElsewhere(key));
     // A tab may be closed while its message is only in the journal.
-    addEventListener('storage', ({ key, newValue }) => newValue && key?.startsWith(JOURNAL_PREFIX) && setTimeout(() => this.sync(), RETRY_MS));
+    addEventListener(
+      'storage',
+      ({ key, newValue }) => newValue && key?.startsWith(JOURNAL_PREFIX) && setTimeout(() => this.sync(), RETRY_MS),
+    );
     // Another tab may have attached a file to a draft.
-    addEventListener('focus', () => this.isOpen && this.isLoaded && app.files.restore(this.messages.flatMap(({ uploads }) => uploads), true));
+    addEventListener(
+      'focus',
+      () =>
+        this.isOpen &&
+        this.isLoaded &&
+        app.files.restore(
+          this.messages.flatMap(({ uploads }) => uploads),
+          true,
+        ),
+    );
     addEventListener('beforeunload', (event) => this.isAtRisk && event.preventDefault());
   }
 
@@ -69,7 +81,10 @@ export class Outbox {
   /** Whether closing the page would lose something. */
   get isAtRisk() {
     const { uploads, stored } = this.app.files;
-    return this.messages.some(({ key }) => !this.base.has(key) && !this.journaled.has(key)) || uploads.some((it) => it.state !== 'failed' && !stored.saved.has(it));
+    return (
+      this.messages.some(({ key }) => !this.base.has(key) && !this.journaled.has(key)) ||
+      uploads.some((it) => it.state !== 'failed' && !stored.saved.has(it))
+    );
   }
 
   /** @param {string} owner */
@@ -102,8 +117,18 @@ export class Outbox {
     }
     this.adoptJournal();
     const key = app.ids.next();
-    const origin = { key, owner, first_to: to, cluster: (app.pulse.cluster ?? app.snapshots.shown)?.cluster, conversation_id: app.store.conversations.get(to)?.id ?? app.channels.get(to)?.id, uploads: uploads.map((it) => it.key) };
-    const message = Object.assign(app.store.enqueue(to, wellFormed(text), key, app.clock.now(), reply_to, [], thread_only), origin);
+    const origin = {
+      key,
+      owner,
+      first_to: to,
+      cluster: (app.pulse.cluster ?? app.snapshots.shown)?.cluster,
+      conversation_id: app.store.conversations.get(to)?.id ?? app.channels.get(to)?.id,
+      uploads: uploads.map((it) => it.key),
+    };
+    const message = Object.assign(
+      app.store.enqueue(to, wellFormed(text), key, app.clock.now(), reply_to, [], thread_only),
+      origin,
+    );
     if (writeJournal(toRecord(message))) this.journaled.set(key, fingerprint(message));
     if (app.is_connected) this.checkedAt.set(message, Date.now());
     this.claim();
@@ -125,8 +150,12 @@ export class Outbox {
     const { store, ids, files, pulse } = this.app;
     message.is_refused ||= SPENT_ID_ERRORS.includes(message.error?.code ?? '');
     if (message.is_refused) Object.assign(message, { files: [], first_to: message.to });
-    if (message.files.length === 0) message.uploads = files.withKeys(message.uploads).map((upload) => files.restart(upload));
-    Object.assign(message, { cluster: pulse.cluster?.cluster, conversation_id: store.conversations.get(message.to)?.id });
+    if (message.files.length === 0)
+      message.uploads = files.withKeys(message.uploads).map((upload) => files.restart(upload));
+    Object.assign(message, {
+      cluster: pulse.cluster?.cluster,
+      conversation_id: store.conversations.get(message.to)?.id,
+    });
     store.retry(message.request_id, ids.next());
     this.claim();
   }
@@ -151,13 +180,15 @@ export class Outbox {
     if (!this.isOpen) return;
     app.files.setQueued(new Set(this.messages.flatMap(({ uploads }) => uploads)));
     if (this.isLoaded && this.lock.isHeld && app.is_connected) {
-      for (const message of this.messages) if (message.state === 'pending' && message.files.length < message.uploads.length) this.attach(message);
+      for (const message of this.messages)
+        if (message.state === 'pending' && message.files.length < message.uploads.length) this.attach(message);
       for (const message of app.store.take((it) => this.isReady(/** @type {Unsent} */ (it)))) this.transmit(message);
     }
     const keys = new Set(this.messages.map(({ key }) => key));
     this.releaseJournal([...this.journaled.keys()].filter((key) => !keys.has(key)));
     clearTimeout(this.timer);
-    if ([...this.base.keys()].some((key) => !keys.has(key)) || !this.messages.every((it) => this.isStored(it))) this.sync();
+    if ([...this.base.keys()].some((key) => !keys.has(key)) || !this.messages.every((it) => this.isStored(it)))
+      this.sync();
     else if (this.journaled.size > 0) this.timer = setTimeout(() => this.sync(), JOURNAL_ONLY_MS);
     app.tell();
   }
@@ -169,7 +200,13 @@ export class Outbox {
    */
   resolveConflict({ request_id, error }) {
     const message = this.messages.find((it) => it.request_id === request_id);
-    if (!message || error.code !== 'request_id_conflict' || message.first_to === message.to || message.error?.code === error.code) return false;
+    if (
+      !message ||
+      error.code !== 'request_id_conflict' ||
+      message.first_to === message.to ||
+      message.error?.code === error.code
+    )
+      return false;
     message.error = { code: error.code, message: '' };
     this.transmit(message, message.first_to);
     return true;
@@ -178,8 +215,19 @@ export class Outbox {
   /** @param {import('../store.js').Outgoing} message */
   transmit(message, to = message.to) {
     const { request_id, text, after, reply_to, files, thread_only } = message;
-    const optional = { files: files.length > 0 ? files.map(({ id }) => id) : undefined, thread_only: thread_only || undefined };
-    message.is_in_flight = this.app.live.send({ type: 'send', request_id, to, text, after_request: after, reply_to, ...optional });
+    const optional = {
+      files: files.length > 0 ? files.map(({ id }) => id) : undefined,
+      thread_only: thread_only || undefined,
+    };
+    message.is_in_flight = this.app.live.send({
+      type: 'send',
+      request_id,
+      to,
+      text,
+      after_request: after,
+      reply_to,
+      ...optional,
+    });
   }
 
   /**
@@ -193,7 +241,8 @@ export class Outbox {
     // An upload also fails when its session ends, and goes on in the next one.
     if (failed && (isPassing(failed.error) || failed.error.status === 401)) files.bring(failed, RETRY_MS);
     else if (failed) this.fail(message, failed.error);
-    else if (uploads.length === message.uploads.length && uploads.every(({ state }) => state === 'done')) message.files = uploads.map(({ file }) => file);
+    else if (uploads.length === message.uploads.length && uploads.every(({ state }) => state === 'done'))
+      message.files = uploads.map(({ file }) => file);
   }
 
   /**
@@ -237,7 +286,8 @@ export class Outbox {
     if ((await app.listing.refresh()) && app.pulse.cluster) {
       const { cluster } = app.pulse.cluster;
       for (const message of waiting) {
-        if (!this.hasItsName(message) || (message.cluster ?? cluster) !== cluster) this.fail(message, { code: 'conversation_gone' });
+        if (!this.hasItsName(message) || (message.cluster ?? cluster) !== cluster)
+          this.fail(message, { code: 'conversation_gone' });
         this.checkedAt.set(message, Date.now());
       }
     } else {
@@ -287,9 +337,15 @@ export class Outbox {
       if (!this.isOpen) return;
       const { session } = this.app.api;
       this.adoptJournal();
-      this.hasFailed = await this.save(session).then(() => false, () => true);
+      this.hasFailed = await this.save(session).then(
+        () => false,
+        () => true,
+      );
       if (session !== this.app.api.session) return;
-      await this.app.files.restore(this.messages.flatMap(({ uploads }) => uploads), !this.isLoaded);
+      await this.app.files.restore(
+        this.messages.flatMap(({ uploads }) => uploads),
+        !this.isLoaded,
+      );
       if (!this.isLoaded) this.followRenames();
       this.isLoaded = true;
       this.pump();
@@ -325,8 +381,10 @@ export class Outbox {
 
 /** Counts the unsent messages that this browser has kept whole, for a page that cannot sign in. */
 export async function countUnsent() {
-  const all = (/** @type {'messages' | 'contents'} */ name) => transact(name, undefined, (records) => records).catch(() => []);
+  const all = (/** @type {'messages' | 'contents'} */ name) =>
+    transact(name, undefined, (records) => records).catch(() => []);
   const [stored, contents] = await Promise.all([all('messages'), all('contents')]);
-  const isWhole = (/** @type {Unsent} */ { uploads, files }) => files.length >= uploads.length || uploads.every((upload) => contents.some(({ key }) => key === upload));
+  const isWhole = (/** @type {Unsent} */ { uploads, files }) =>
+    files.length >= uploads.length || uploads.every((upload) => contents.some(({ key }) => key === upload));
   return new Set([...stored, ...readJournal()].filter(isWhole).map(({ key }) => key)).size;
 }

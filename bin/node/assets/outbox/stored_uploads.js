@@ -25,16 +25,22 @@ export class StoredUploads {
   /** @param {Upload} upload */
   async add(upload) {
     const [{ key, draft, conversation_id, name, type, bytes, blob }, { owner }] = [upload, this];
-    const put = (/** @type {object} */ contents) => transact('contents', owner, (_, store) => store.put({ key, owner, ...contents }));
+    const put = (/** @type {object} */ contents) =>
+      transact('contents', owner, (_, store) => store.put({ key, owner, ...contents }));
     const putBytes = async (/** @type {unknown} */ error) => {
       const buffer = bytes <= BUFFERED_BYTES_MAX && (await blob.arrayBuffer());
       if (!buffer || upload.end.signal.aborted) throw error;
       await put({ buffer });
     };
     await Promise.all([
-      transact('uploads', owner, (_, store) => store.put({ key, owner, draft, conversation_id, name, type, bytes, file: null })),
+      transact('uploads', owner, (_, store) =>
+        store.put({ key, owner, draft, conversation_id, name, type, bytes, file: null }),
+      ),
       put({ blob }).catch(putBytes),
-    ]).then(() => this.saved.add(upload), () => {});
+    ]).then(
+      () => this.saved.add(upload),
+      () => {},
+    );
     this.app.tell();
   }
 
@@ -51,7 +57,8 @@ export class StoredUploads {
 
   /** @param {string} key */
   remove(key) {
-    for (const name of /** @type {const} */ (['uploads', 'contents'])) transact(name, this.owner, (_, store) => store.delete(key)).catch(() => {});
+    for (const name of /** @type {const} */ (['uploads', 'contents']))
+      transact(name, this.owner, (_, store) => store.delete(key)).catch(() => {});
   }
 
   /**
@@ -59,7 +66,10 @@ export class StoredUploads {
    * @returns {Promise<Upload[]>}
    */
   async all() {
-    const [uploads, contents] = await Promise.all([transact('uploads', this.owner, (all) => all), transact('contents', this.owner, (all) => all)]);
+    const [uploads, contents] = await Promise.all([
+      transact('uploads', this.owner, (all) => all),
+      transact('contents', this.owner, (all) => all),
+    ]);
     return uploads.map((upload) => {
       const { blob, buffer } = contents.find(({ key }) => key === upload.key) ?? {};
       return { ...upload, blob: buffer ? new Blob([buffer], { type: upload.type }) : blob };
@@ -89,7 +99,8 @@ export class StoredUploads {
 
   /** @param {Upload} upload */
   async learnFile(upload) {
-    if (this.saved.has(upload)) upload.file ??= (await this.all().catch(() => [])).find(({ key }) => key === upload.key)?.file ?? null;
+    if (this.saved.has(upload))
+      upload.file ??= (await this.all().catch(() => [])).find(({ key }) => key === upload.key)?.file ?? null;
   }
 
   /**
@@ -102,7 +113,8 @@ export class StoredUploads {
       await pause(STALLED_MS);
       if (isOver() || upload.end.signal.aborted) return false;
       await this.learnFile(upload);
-      const known = upload.file && (await this.app.files.ask(upload, 'HEAD', `/v1/files/${upload.file.id}`).catch(() => null));
+      const known =
+        upload.file && (await this.app.files.ask(upload, 'HEAD', `/v1/files/${upload.file.id}`).catch(() => null));
       if (isOver()) return false;
       upload.sent = Number(known?.headers.get('upload-offset') ?? before);
       this.app.tell();

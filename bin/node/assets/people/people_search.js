@@ -27,7 +27,8 @@ export function matchesPerson({ name, display_name = '', job_title = '' }, query
   // Punctuation alone would match everybody.
   if (!plain || !spelled) return query.trim() === '';
   const texts = [name, display_name, job_title].flatMap(spellings).join(' ');
-  const occurs = (/** @type {string} */ word) => texts.includes(classOf([...word][0]) === 'unspaced' ? word : ` ${word}`);
+  const occurs = (/** @type {string} */ word) =>
+    texts.includes(classOf([...word][0]) === 'unspaced' ? word : ` ${word}`);
   return plain.every((word, at) => occurs(word) || occurs(spelled[at]));
 }
 
@@ -49,10 +50,15 @@ export function matchesName({ name, display_name }, query) {
 export function knownPeople(app, query) {
   const all = [...app.people.known].map(([name, profile]) => ({ ...profile, name }));
   // A guest also knows the names of former members from their messages, but cannot reach them.
-  const isReachable = (/** @type {string} */ name) => name !== 'deleted user' && (!app.team?.is_guest || app.people.isListed(name));
+  const isReachable = (/** @type {string} */ name) =>
+    name !== 'deleted user' && (!app.team?.is_guest || app.people.isListed(name));
   const found = all.filter((person) => isReachable(person.name) && matchesPerson(person, query));
-  const ranks = new Map(found.map((person) => [person, (person.suspended ? 2 : 0) + Number(!matchesName(person, query))]));
-  return found.sort((one, other) => Number(ranks.get(one)) - Number(ranks.get(other)) || one.name.localeCompare(other.name));
+  const ranks = new Map(
+    found.map((person) => [person, (person.suspended ? 2 : 0) + Number(!matchesName(person, query))]),
+  );
+  return found.sort(
+    (one, other) => Number(ranks.get(one)) - Number(ranks.get(other)) || one.name.localeCompare(other.name),
+  );
 }
 
 /**
@@ -65,7 +71,9 @@ export function knownPeople(app, query) {
 export async function findPeople(app, query, limit) {
   /** @returns {Promise<Person[]>} */
   const load = async (filter = '') => {
-    const { items } = await app.get(`/v1/users?q=${encodeURIComponent(query)}&limit=${limit}${filter}`).catch(() => ({ items: [] }));
+    const { items } = await app
+      .get(`/v1/users?q=${encodeURIComponent(query)}&limit=${limit}${filter}`)
+      .catch(() => ({ items: [] }));
     for (const person of items) app.people.learn(person);
     return items;
   };

@@ -22,8 +22,18 @@ export class PersonPicker {
     /** @type {string[]} */
     this.names = [];
     this.chosen = 0;
-    this.element = h('ul', { class: 'hints person-picker', id: 'person-picker', role: 'listbox', 'aria-label': t('write.hints') });
-    for (const [name, value] of Object.entries({ role: 'combobox', autocomplete: 'off', 'aria-controls': this.element.id })) set(input, name, value);
+    this.element = h('ul', {
+      class: 'hints person-picker',
+      id: 'person-picker',
+      role: 'listbox',
+      'aria-label': t('write.hints'),
+    });
+    for (const [name, value] of Object.entries({
+      role: 'combobox',
+      autocomplete: 'off',
+      'aria-controls': this.element.id,
+    }))
+      set(input, name, value);
     input.addEventListener('input', () => this.search());
     input.addEventListener('keydown', (event) => this.key(event));
     input.addEventListener('blur', () => this.list([]));
@@ -58,7 +68,14 @@ export class PersonPicker {
     const onmousedown = (/** @type {Event} */ event) => this.choose(event, name);
     return h(
       'li',
-      { id: `${this.element.id}-${index}`, role: 'option', 'aria-selected': String(index === this.chosen), 'data-testid': 'person-option', 'data-user': name, onmousedown },
+      {
+        id: `${this.element.id}-${index}`,
+        role: 'option',
+        'aria-selected': String(index === this.chosen),
+        'data-testid': 'person-option',
+        'data-user': name,
+        onmousedown,
+      },
       avatar(name, { called, size: 'tiny' }),
       h('bdi', {}, visible(called)),
       personTag(this.app.people, name),

@@ -54,7 +54,12 @@ export class Presence {
     this.timer = undefined;
     const { app } = this;
     if (app.presence !== this) return;
-    const frames = [{ type: 'viewing', conversation: app.route.label }, { type: 'watch', users: this.watched }, { type: 'idle', idle: this.isIdle }, { type: 'quiet', quiet: true }];
+    const frames = [
+      { type: 'viewing', conversation: app.route.label },
+      { type: 'watch', users: this.watched },
+      { type: 'idle', idle: this.isIdle },
+      { type: 'quiet', quiet: true },
+    ];
     for (const frame of frames) {
       const text = JSON.stringify(frame);
       if (this.sent.get(frame.type) !== text && app.live.send(frame)) this.sent.set(frame.type, text);
@@ -80,7 +85,9 @@ export class Presence {
    * @param {number} [thread]
    */
   typistsIn(conversation, thread) {
-    return [...this.typists].filter(([, at]) => at.conversation === conversation && at.thread === thread).map(([name]) => name);
+    return [...this.typists]
+      .filter(([, at]) => at.conversation === conversation && at.thread === thread)
+      .map(([name]) => name);
   }
 
   /** @param {import('../../types/frames.js').Frame} frame */
@@ -95,7 +102,11 @@ export class Presence {
     } else if (frame.type === 'typing') {
       const { user, conversation, thread } = frame;
       this.stopTyping(user);
-      this.typists.set(user, { conversation, thread: thread ?? undefined, timer: setTimeout(() => this.stopTyping(user), TYPING_SHOWN_MS) });
+      this.typists.set(user, {
+        conversation,
+        thread: thread ?? undefined,
+        timer: setTimeout(() => this.stopTyping(user), TYPING_SHOWN_MS),
+      });
     } else if (frame.type === 'message') {
       this.stopTyping(frame.message.author ?? '');
     }

@@ -21,7 +21,8 @@ export function openClickedProfile(app, event) {
   const target = /** @type {HTMLElement} */ (event.target);
   const named = /** @type {HTMLElement | null} */ (target.closest('[data-profile]'));
   const isControl = target.closest('a, button, [role="option"], .popover') !== null;
-  const anchor = named ?? (isControl ? null : /** @type {HTMLElement | null} */ (target.closest('.avatar[data-person]')));
+  const anchor =
+    named ?? (isControl ? null : /** @type {HTMLElement | null} */ (target.closest('.avatar[data-person]')));
   const name = anchor?.dataset.profile ?? anchor?.dataset.person;
   if (!anchor || !name) return;
   // The name may be inside a link to its message.
@@ -52,7 +53,11 @@ export function openProfile(app, anchor, name) {
     if (isMe) location.hash = '#/account';
     else app.go(`@${name}`);
   };
-  const action = h('button', { type: 'button', 'data-testid': 'profile-action', onclick }, t(isMe ? 'person.edit' : 'members.write'));
+  const action = h(
+    'button',
+    { type: 'button', 'data-testid': 'profile-action', onclick },
+    t(isMe ? 'person.edit' : 'members.write'),
+  );
   const update = () => {
     const given = app.people.isGuest(name) ? 'guest' : (app.people.known.get(name)?.role ?? 'member');
     say(title, visible(app.people.called(name)));
@@ -71,9 +76,25 @@ export function openProfile(app, anchor, name) {
   update();
   const card = popover(
     anchor,
-    { class: 'profile-card', role: 'dialog', 'aria-label': t('person.profile', { name }), 'data-testid': 'profile-card', 'data-user': name },
+    {
+      class: 'profile-card',
+      role: 'dialog',
+      'aria-label': t('person.profile', { name }),
+      'data-testid': 'profile-card',
+      'data-user': name,
+    },
     avatar(name, { size: 'large', called: app.people.called(name), has_presence: true }),
-    h('div', {}, h('h2', {}, title, tag, ' ', role), h('p', { class: 'muted' }, `@${name}`), job, manager, presence, time, status),
+    h(
+      'div',
+      {},
+      h('h2', {}, title, tag, ' ', role),
+      h('p', { class: 'muted' }, `@${name}`),
+      job,
+      manager,
+      presence,
+      time,
+      status,
+    ),
     action,
   );
   if (!card) return;

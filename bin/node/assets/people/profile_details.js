@@ -12,7 +12,11 @@ const JOB_TITLE_MAX = 100;
 export function localTimeOf({ people, clock }, name) {
   const timeZone = people.known.get(name)?.time_zone;
   try {
-    return timeZone ? t('profile.local_time', { time: new Date(clock.now()).toLocaleTimeString(locale(), { timeStyle: 'short', timeZone }) }) : '';
+    return timeZone
+      ? t('profile.local_time', {
+          time: new Date(clock.now()).toLocaleTimeString(locale(), { timeStyle: 'short', timeZone }),
+        })
+      : '';
   } catch {
     return '';
   }
@@ -22,16 +26,33 @@ export class ProfileDetails {
   /** @param {App} app */
   constructor(app) {
     this.app = app;
-    this.title = h('input', { 'data-testid': 'job-title', maxlength: JOB_TITLE_MAX, autocomplete: 'organization-title', dir: 'auto' });
+    this.title = h('input', {
+      'data-testid': 'job-title',
+      maxlength: JOB_TITLE_MAX,
+      autocomplete: 'organization-title',
+      dir: 'auto',
+    });
     this.zone = h('select', { 'data-testid': 'time-zone' });
-    this.element = h('div', { class: 'two profile-details' }, field(t('profile.job_title'), this.title), field(t('profile.zone'), this.zone));
+    this.element = h(
+      'div',
+      { class: 'two profile-details' },
+      field(t('profile.job_title'), this.title),
+      field(t('profile.zone'), this.zone),
+    );
   }
 
   fill() {
     const { job_title = '', time_zone = '' } = this.app.people.known.get(this.app.store.me?.name ?? '') ?? {};
     // The browser's own zone is the likely choice, so it comes early.
-    const zones = new Set(['', Intl.DateTimeFormat().resolvedOptions().timeZone, time_zone, ...Intl.supportedValuesOf('timeZone')]);
-    this.zone.replaceChildren(...[...zones].map((value) => h('option', { value }, value.replaceAll('_', ' ') || t('profile.zone.none'))));
+    const zones = new Set([
+      '',
+      Intl.DateTimeFormat().resolvedOptions().timeZone,
+      time_zone,
+      ...Intl.supportedValuesOf('timeZone'),
+    ]);
+    this.zone.replaceChildren(
+      ...[...zones].map((value) => h('option', { value }, value.replaceAll('_', ' ') || t('profile.zone.none'))),
+    );
     [this.title.value, this.zone.value] = [job_title, time_zone];
   }
 

@@ -25,7 +25,8 @@ export class UserGroups {
 
   /** Loads them for suggestions, which can do without. */
   refresh() {
-    if (this.app.has_session && !this.app.team.is_guest && performance.now() - this.loadedAt > FRESH_MS) this.loading = this.load().catch(() => {});
+    if (this.app.has_session && !this.app.team.is_guest && performance.now() - this.loadedAt > FRESH_MS)
+      this.loading = this.load().catch(() => {});
     return this.loading;
   }
 }

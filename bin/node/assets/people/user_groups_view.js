@@ -12,7 +12,14 @@ export class UserGroupsPanel {
   constructor(app) {
     this.app = app;
     this.list = h('ul', { class: 'integration-rows' });
-    this.element = h('div', { class: 'panel' }, h('h2', {}, t('groups.title')), h('p', { class: 'muted' }, t('groups.text')), this.list, button('group-create', t('groups.create'), () => this.edit('')));
+    this.element = h(
+      'div',
+      { class: 'panel' },
+      h('h2', {}, t('groups.title')),
+      h('p', { class: 'muted' }, t('groups.text')),
+      this.list,
+      button('group-create', t('groups.create'), () => this.edit('')),
+    );
   }
 
   async load() {
@@ -26,12 +33,23 @@ export class UserGroupsPanel {
 
   update() {
     const { userGroups, people } = this.app;
-    showRows(this.list, 'group-row', userGroups.items.map(({ name, users, bot }) => ({
-      id: name,
-      title: `@${name}`,
-      details: [t('members', { n: users.length }), users.length <= NAMED_MEMBERS_MAX && users.map((user) => people.called(user)).join(', '), bot && t('groups.by', { name: bot })],
-      actions: () => [button('group-edit', t('scheduled.edit'), () => this.edit(name)), button('group-delete', t('scheduled.delete'), () => this.remove(name))],
-    })));
+    showRows(
+      this.list,
+      'group-row',
+      userGroups.items.map(({ name, users, bot }) => ({
+        id: name,
+        title: `@${name}`,
+        details: [
+          t('members', { n: users.length }),
+          users.length <= NAMED_MEMBERS_MAX && users.map((user) => people.called(user)).join(', '),
+          bot && t('groups.by', { name: bot }),
+        ],
+        actions: () => [
+          button('group-edit', t('scheduled.edit'), () => this.edit(name)),
+          button('group-delete', t('scheduled.delete'), () => this.remove(name)),
+        ],
+      })),
+    );
   }
 
   /** @param {string} name empty for a new group */
@@ -40,12 +58,23 @@ export class UserGroupsPanel {
     const group = userGroups.items.find((it) => it.name === name);
     const fields = [
       ...(group ? [] : [field(t('groups.name'), input('name', { maxlength: '33', placeholder: 'oncall' }))]),
-      field(t('talk.members'), h('textarea', { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' }, group?.users.join(', ')), t('groups.members.note')),
+      field(
+        t('talk.members'),
+        h(
+          'textarea',
+          { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' },
+          group?.users.join(', '),
+        ),
+        t('groups.members.note'),
+      ),
       field(t('groups.bot'), input('bot', { required: false, value: group?.bot }), t('groups.bot.note')),
     ];
     openForm({ title: group ? `@${name}` : t('groups.create'), action: t('channel.save') }, fields, async (values) => {
       const users = values.users.split(/[\s,]+/).filter(Boolean);
-      const change = { ...(users.join() !== group?.users.join() && { users }), ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }) };
+      const change = {
+        ...(users.join() !== group?.users.join() && { users }),
+        ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }),
+      };
       if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
       else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);
       await this.load();
@@ -54,7 +83,14 @@ export class UserGroupsPanel {
 
   /** @param {string} name */
   async remove(name) {
-    if (!(await confirm({ title: t('groups.delete.ask', { name }), text: t('groups.delete.text'), act: t('scheduled.delete') }))) return;
+    if (
+      !(await confirm({
+        title: t('groups.delete.ask', { name }),
+        text: t('groups.delete.text'),
+        act: t('scheduled.delete'),
+      }))
+    )
+      return;
     await this.app.api.call('DELETE', `/v1/usergroups/${name}`).catch((error) => this.app.toast(error));
     await this.load();
   }

@@ -13,10 +13,18 @@ export class ZoneOffer {
     this.app = app;
     this.zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
     const answered = () => app.kept.set(ANSWERED, '1');
-    const accept = button('zone-accept', t('zone.accept'), () => app.team.introduce({ time_zone: this.zone }).then(answered, (error) => app.toast(error)));
+    const accept = button('zone-accept', t('zone.accept'), () =>
+      app.team.introduce({ time_zone: this.zone }).then(answered, (error) => app.toast(error)),
+    );
     accept.className = 'primary';
     this.text = h('p');
-    this.element = h('div', { class: 'offer zone-offer', 'data-testid': 'zone-offer', hidden: true }, this.text, accept, button('zone-decline', t('notice.no'), answered));
+    this.element = h(
+      'div',
+      { class: 'offer zone-offer', 'data-testid': 'zone-offer', hidden: true },
+      this.text,
+      accept,
+      button('zone-decline', t('notice.no'), answered),
+    );
   }
 
   update() {
@@ -24,7 +32,10 @@ export class ZoneOffer {
     const me = store.me?.name ?? '';
     // Browsers that hide the user's zone report UTC.
     const isKnown = /^(?!Etc)\w+\//.test(this.zone);
-    show(this.element, isKnown && kept.is_there && !kept.items.has(ANSWERED) && people.isListed(me) && !people.known.get(me)?.time_zone);
+    show(
+      this.element,
+      isKnown && kept.is_there && !kept.items.has(ANSWERED) && people.isListed(me) && !people.known.get(me)?.time_zone,
+    );
     if (!this.element.hidden) say(this.text, t('zone.offer', { zone: this.zone.replaceAll('_', ' ') }));
   }
 }

@@ -34,7 +34,9 @@ export class Pins {
     lists.delete(label);
     lists.set(label, list);
     if (lists.size > PINNED_CONVERSATIONS_MAX) lists.delete(lists.keys().next().value ?? '');
-    const page = await cache.loadPage(app.api.get(`${address(label)}/pins`, { ...followedByEvents(app), by_socket: true })).catch(() => null);
+    const page = await cache
+      .loadPage(app.api.get(`${address(label)}/pins`, { ...followedByEvents(app), by_socket: true }))
+      .catch(() => null);
     if (!page) return;
     const wasEmpty = !list.items?.length;
     list.items = page.items;
@@ -47,6 +49,7 @@ export class Pins {
   receive({ type, conversation }) {
     if (type === 'discarded' || type === 'renamed') this.lists.delete(conversation);
     // A request may have failed with the last connection.
-    for (const [label, list] of type === 'pins' || type === 'ready' ? this.lists : []) if (label === conversation || !list.items) list.generation = -1;
+    for (const [label, list] of type === 'pins' || type === 'ready' ? this.lists : [])
+      if (label === conversation || !list.items) list.generation = -1;
   }
 }

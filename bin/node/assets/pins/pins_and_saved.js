@@ -16,7 +16,13 @@ import { tagIfImported } from '../import/imported_tag.js';
 /** @param {App} app @param {string} label */
 export function openPins(app, label) {
   const list = messageLinks(app, t('pins.none'));
-  app.listPanel.open({ name: 'pins', title: t('pins.title'), label, element: list.element, draw: () => list.draw(app.pins.of(label)) });
+  app.listPanel.open({
+    name: 'pins',
+    title: t('pins.title'),
+    label,
+    element: list.element,
+    draw: () => list.draw(app.pins.of(label)),
+  });
 }
 
 /** @param {App} app */
@@ -41,8 +47,18 @@ export function openSaved(app) {
     if (isAffected || ['saved', 'resync', 'renamed', 'ready'].includes(frame.type)) load();
   };
   // Only members get a channel's frames.
-  const timer = setInterval(() => items?.some(({ conversation }) => !app.store.conversations.get(conversation)?.is_member) && load(), POLL_MS);
-  app.listPanel.open({ name: 'saved', title: t('saved.title'), element: list.element, draw, receive, stop: () => clearInterval(timer) });
+  const timer = setInterval(
+    () => items?.some(({ conversation }) => !app.store.conversations.get(conversation)?.is_member) && load(),
+    POLL_MS,
+  );
+  app.listPanel.open({
+    name: 'saved',
+    title: t('saved.title'),
+    element: list.element,
+    draw,
+    receive,
+    stop: () => clearInterval(timer),
+  });
   load();
 }
 
@@ -54,7 +70,13 @@ function messageLinks(app, none) {
     const entries = (messages ?? []).filter(({ deleted }) => !deleted).map((message) => describe(app, message));
     say(note, error || (messages === null ? t('loading') : entries.length === 0 ? none : ''));
     show(note, note.textContent !== '');
-    reconcile(list, entries, ({ message, called, text, place }) => [message.id, called, text, place].join('\n'), row, () => {});
+    reconcile(
+      list,
+      entries,
+      ({ message, called, text, place }) => [message.id, called, text, place].join('\n'),
+      row,
+      () => {},
+    );
   };
   return { element: h('div', {}, note, list), draw };
 }
@@ -63,13 +85,39 @@ function messageLinks(app, none) {
 function describe(app, message) {
   const when = new Date(message.time);
   const place = [visible(app.placeName(message.conversation)), dayName(when), clockTime(when)].join(' \u00b7 ');
-  return { message, place, called: message.sender_name ?? app.people.called(message.author), text: inLine(message, (name) => app.people.called(name)) };
+  return {
+    message,
+    place,
+    called: message.sender_name ?? app.people.called(message.author),
+    text: inLine(message, (name) => app.people.called(name)),
+  };
 }
 
 /** @param {ReturnType<typeof describe>} entry */
 function row({ message, place, called, text }) {
   const { id, author } = message;
-  const head = h('span', {}, h('b', { 'data-profile': author }, visible(called)), authorTag(message), tagIfImported(message));
-  const content = h('span', { class: 'card-text' }, head, h('span', { class: 'gist', dir: 'auto' }, visible(text)), h('small', { class: 'muted' }, place));
-  return h('li', {}, h('a', { href: placeOf(message), 'data-testid': 'found', 'data-id': id }, h('span', { 'data-profile': author }, avatar(author, { called })), content));
+  const head = h(
+    'span',
+    {},
+    h('b', { 'data-profile': author }, visible(called)),
+    authorTag(message),
+    tagIfImported(message),
+  );
+  const content = h(
+    'span',
+    { class: 'card-text' },
+    head,
+    h('span', { class: 'gist', dir: 'auto' }, visible(text)),
+    h('small', { class: 'muted' }, place),
+  );
+  return h(
+    'li',
+    {},
+    h(
+      'a',
+      { href: placeOf(message), 'data-testid': 'found', 'data-id': id },
+      h('span', { 'data-profile': author }, avatar(author, { called })),
+      content,
+    ),
+  );
 }

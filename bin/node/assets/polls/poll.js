@@ -19,10 +19,14 @@ const ITEM = /^(?:[-*+\u2022]|(\d+)[.)]) /;
  */
 export function pollText(typed) {
   const isQuoted = typed.replace(QUOTED, '').trim() === '';
-  const parts = isQuoted ? [...typed.matchAll(QUOTED)].map(([, part]) => part) : typed.split(typed.trim().includes('\n') ? '\n' : '|');
+  const parts = isQuoted
+    ? [...typed.matchAll(QUOTED)].map(([, part]) => part)
+    : typed.split(typed.trim().includes('\n') ? '\n' : '|');
   const [question, ...options] = parts.map((part) => part.replace(/\s+/g, ' ').trim()).filter(Boolean);
   if (options.length < OPTIONS_MIN || options.length > VOTES.length) throw new ApiError(400, 'command_usage');
-  return [`${MARK} ${question}`, ...withoutBullets(options).map((option, index) => `${VOTES[index]} ${option}`)].join('\n');
+  return [`${MARK} ${question}`, ...withoutBullets(options).map((option, index) => `${VOTES[index]} ${option}`)].join(
+    '\n',
+  );
 }
 
 /**
@@ -30,7 +34,9 @@ export function pollText(typed) {
  * @param {string[]} options
  */
 function withoutBullets(options) {
-  const isList = options.map((option) => ITEM.exec(option)).every((item, index) => item && Number(item[1] ?? index + 1) === index + 1);
+  const isList = options
+    .map((option) => ITEM.exec(option))
+    .every((item, index) => item && Number(item[1] ?? index + 1) === index + 1);
   const bare = options.map((option) => option.replace(ITEM, ''));
   return isList && new Set(bare).size === bare.length ? bare : options;
 }
@@ -42,8 +48,14 @@ function withoutBullets(options) {
  */
 export function changedVotes({ text, reactions = {} }, edited) {
   if (!text?.startsWith(`${MARK} `)) return [];
-  const option = (/** @type {string} */ poll, /** @type {string} */ vote) => poll.split('\n').map((line) => line.trim()).find((line) => line.startsWith(`${vote} `));
-  return VOTES.filter((vote) => reactions[vote]?.length > 0 && option(text, vote) !== option(edited, vote)).flatMap((vote) => option(text, vote) ?? []);
+  const option = (/** @type {string} */ poll, /** @type {string} */ vote) =>
+    poll
+      .split('\n')
+      .map((line) => line.trim())
+      .find((line) => line.startsWith(`${vote} `));
+  return VOTES.filter((vote) => reactions[vote]?.length > 0 && option(text, vote) !== option(edited, vote)).flatMap(
+    (vote) => option(text, vote) ?? [],
+  );
 }
 
 /**
@@ -72,6 +84,9 @@ export function pollParts([{ type, children = [] }, ...others]) {
     options.push({ vote, label: [{ ...first, text: first.text?.slice(vote.length + 1) }, ...more] });
   }
   if (options.length < OPTIONS_MIN) return null;
-  const note = rest.slice(options.length).flatMap((line) => [{ type: 'text', text: '\n' }, ...line]).slice(1);
+  const note = rest
+    .slice(options.length)
+    .flatMap((line) => [{ type: 'text', text: '\n' }, ...line])
+    .slice(1);
   return { question, options, note: note.length > 0 ? [{ type, children: note }, ...others] : others };
 }

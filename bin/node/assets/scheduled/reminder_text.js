@@ -4,7 +4,17 @@
 // the time as well, the result is only a suggestion.
 
 import { ApiError } from '../api.js';
-import { EVENING, MONTHS, NEAR_DAYS, NEIGHBOR_WORDS, PHRASES, REPEATS, TIME_WORDS, UNITS, WEEKDAYS } from '../lang/time_phrases.js';
+import {
+  EVENING,
+  MONTHS,
+  NEAR_DAYS,
+  NEIGHBOR_WORDS,
+  PHRASES,
+  REPEATS,
+  TIME_WORDS,
+  UNITS,
+  WEEKDAYS,
+} from '../lang/time_phrases.js';
 import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, twoDigits } from '../time/local_time.js';
 
 /** @typedef {Record<string, string | undefined>} Parts */
@@ -24,12 +34,20 @@ export function parseReminder(typed, now, { me, isPerson }) {
   const [, first = '', afterFirst = ''] = /^(\S*)\s*(.*)$/s.exec(typed) ?? [];
   const name = first.normalize('NFKC').toLowerCase();
   const isForMe = ['me', 'mich', '@me', me, `@${me}`].includes(name);
-  if (!isForMe && (/^[@#]\p{L}/u.test(name) || (isPerson(name) && /^to\s/i.test(afterFirst)))) throw new ApiError(400, 'remind_others');
+  if (!isForMe && (/^[@#]\p{L}/u.test(name) || (isPerson(name) && /^to\s/i.test(afterFirst))))
+    throw new ApiError(400, 'remind_others');
   const whole = isForMe ? afterFirst : typed;
   const { parts, rest, isClear } = takeParts(whole);
   const [text, unclear] = [rest, whole].map((it) => it.replace(/^to /i, ''));
   if (Object.keys(parts).length === 0) return { text: unclear, at: null };
-  const every = parts.weekly ? 'week' : Object.keys(REPEATS)[indexIn(Object.values(REPEATS).map((it) => it.replace(/\(\?=.*/, '')), parts.repeat)];
+  const every = parts.weekly
+    ? 'week'
+    : Object.keys(REPEATS)[
+        indexIn(
+          Object.values(REPEATS).map((it) => it.replace(/\(\?=.*/, '')),
+          parts.repeat,
+        )
+      ];
   const { at, isExact } = timeOf(parts, now, every);
   if (isClear && isExact && at && text !== '') return { text, at, ...(every && { every }) };
   return { text: isClear && at ? text : unclear, at: null, ...(at && { suggestion: at }), ...(every && { every }) };
@@ -40,9 +58,16 @@ function takeParts(text) {
   /** @type {Parts} */
   const parts = {};
   let [rest, isClear] = [text.trim(), true];
-  for (const [before, after] of [['^', String.raw`(?:[,:]?\s+|$)`], [String.raw`,?\s+`, '[.!]?$']]) {
+  for (const [before, after] of [
+    ['^', String.raw`(?:[,:]?\s+|$)`],
+    [String.raw`,?\s+`, '[.!]?$'],
+  ]) {
     const patterns = PHRASES.map((phrase) => new RegExp(before + phrase + after, 'iu'));
-    const longest = () => patterns.map((pattern) => pattern.exec(rest)).filter((it) => it !== null).sort((one, other) => other[0].length - one[0].length)[0];
+    const longest = () =>
+      patterns
+        .map((pattern) => pattern.exec(rest))
+        .filter((it) => it !== null)
+        .sort((one, other) => other[0].length - one[0].length)[0];
     const { length } = rest;
     for (let found = longest(); found; found = longest()) {
       const named = Object.entries(found.groups ?? {}).filter(([, value]) => value !== undefined);
@@ -53,7 +78,11 @@ function takeParts(text) {
     const neighbor = rest.split(/\s+/).at(before === '^' ? 0 : -1);
     isClear &&= rest.length === length || indexIn([NEIGHBOR_WORDS], neighbor?.replace(/[,()]/g, '')) < 0;
   }
-  return { parts, rest, isClear: isClear && !new RegExp(`(?<![\\p{L}\\d])(?:${TIME_WORDS})(?![\\p{L}\\d])`, 'iu').test(rest) };
+  return {
+    parts,
+    rest,
+    isClear: isClear && !new RegExp(`(?<![\\p{L}\\d])(?:${TIME_WORDS})(?![\\p{L}\\d])`, 'iu').test(rest),
+  };
 }
 
 /** @param {string[]} patterns @param {string | undefined} word */
@@ -74,7 +103,11 @@ function timeOf(parts, now, every) {
   const clock = clockOf(parts);
   const dayParts = [duration, halfHour, near, thisDay, day ?? weekday].filter(Boolean).length;
   const hasClock = Boolean(hour ?? noon ?? daypart);
-  const isContradictory = dayParts > 1 || (isRelative && (hasClock || every)) || (repeat && weekly) || (weekday && repeat && every !== 'week');
+  const isContradictory =
+    dayParts > 1 ||
+    (isRelative && (hasClock || every)) ||
+    (repeat && weekly) ||
+    (weekday && repeat && every !== 'week');
   if (!clock || isContradictory) return { at: null, isExact: false };
   let at;
   if (duration || halfHour) {
@@ -95,7 +128,9 @@ function timeOf(parts, now, every) {
 /** The minutes, hours, days and weeks of a duration. @param {string} duration */
 function amountsOf(duration) {
   const amounts = [0, 0, 0, 0];
-  for (const [, number, unit] of duration.matchAll(new RegExp(`(?:(\\d+) ?|\\b\\p{L}+ )(${UNITS.join('|')})(?!\\p{L})`, 'gu'))) {
+  for (const [, number, unit] of duration.matchAll(
+    new RegExp(`(?:(\\d+) ?|\\b\\p{L}+ )(${UNITS.join('|')})(?!\\p{L})`, 'gu'),
+  )) {
     amounts[indexIn(UNITS, unit)] += Number(number ?? 1);
   }
   return amounts;
@@ -104,13 +139,17 @@ function amountsOf(duration) {
 /** @param {Parts} parts @returns {{time: string, isExact: boolean} | null} null for a time that does not exist */
 function clockOf({ hour, minute, half, uhr, noon, daypart }) {
   const isLate = indexIn([EVENING], daypart) === 0;
-  if (hour === undefined) return { time: `${twoDigits(noon ? 12 : isLate ? 18 : DEFAULT_HOUR)}:00`, isExact: noon ? !daypart : !isLate };
+  if (hour === undefined)
+    return { time: `${twoDigits(noon ? 12 : isLate ? 18 : DEFAULT_HOUR)}:00`, isExact: noon ? !daypart : !isLate };
   const number = Number(hour);
   if (noon || number > (half ? 12 : 23) || (half && number === 0) || Number(minute) > 59) return null;
   const hours = half ? (number % 12) + (half === 'p' ? 12 : 0) : isLate && number < 12 ? number + 12 : number;
-  const is24Hour = number > 12 || hour.startsWith('0') || Boolean(uhr) || (minute !== undefined && number >= EARLY_HOUR);
+  const is24Hour =
+    number > 12 || hour.startsWith('0') || Boolean(uhr) || (minute !== undefined && number >= EARLY_HOUR);
   // `Tonight at 1` and `tonight at 12` are on the next day.
-  const isExact = daypart ? isLate === hours >= 12 && number !== 12 && !(daypart === 'tonight' && hours < 17) : Boolean(half) || is24Hour;
+  const isExact = daypart
+    ? isLate === hours >= 12 && number !== 12 && !(daypart === 'tonight' && hours < 17)
+    : Boolean(half) || is24Hour;
   return { time: `${twoDigits(hours)}:${minute ?? '00'}`, isExact };
 }
 

@@ -36,8 +36,16 @@ export function openSchedule(app, draft) {
   };
   preset.addEventListener('change', fill);
   fill();
-  const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message }, draft.text);
-  const every = select('every', ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]), draft.every);
+  const text = h(
+    'textarea',
+    { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message },
+    draft.text,
+  );
+  const every = select(
+    'every',
+    ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]),
+    draft.every,
+  );
   const mayRepeat = kind === 'reminder';
   const fields = [
     ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
@@ -49,18 +57,33 @@ export function openSchedule(app, draft) {
   return new Promise((resolve) => {
     let saving = Promise.resolve(false);
     const submit = async () => {
-      const saved = app.scheduled.save({ ...draft, text: text.value, every: mayRepeat ? every.value : undefined }, firstOccurrence(localTime(day.value, time.value), every.value));
-      saving = saved.then(() => true, () => false);
+      const saved = app.scheduled.save(
+        { ...draft, text: text.value, every: mayRepeat ? every.value : undefined },
+        firstOccurrence(localTime(day.value, time.value), every.value),
+      );
+      saving = saved.then(
+        () => true,
+        () => false,
+      );
       await saved;
     };
     // The user may close the dialog while the request is running.
-    openForm({ title: t(`scheduled.new.${kind}`), action: t('scheduled.save') }, fields, submit).addEventListener('close', () => resolve(saving));
+    openForm({ title: t(`scheduled.new.${kind}`), action: t('scheduled.save') }, fields, submit).addEventListener(
+      'close',
+      () => resolve(saving),
+    );
   });
 }
 
 /** Schedules the text of a message box, which keeps it until then. @param {import('../view/composer.js').Composer} composer */
 export async function sendLater(composer) {
-  const { app, draft, label, answering, input: { value: text } } = composer;
+  const {
+    app,
+    draft,
+    label,
+    answering,
+    input: { value: text },
+  } = composer;
   if (composer.tray.uploads.length > 0) return app.toast(new ApiError(400, 'scheduled_files'));
   if (parseInvocation(text)) return app.toast(new ApiError(400, 'scheduled_command'));
   if ((await confirmBroadcast(composer, text)) === false) return;
@@ -75,5 +98,10 @@ export async function remind(app, typed) {
   const people = { me: app.store.me?.name ?? '', isPerson: (/** @type {string} */ name) => app.people.known.has(name) };
   const { text, at, every, suggestion } = parseReminder(typed, new Date(app.clock.now()), people);
   if (at) return app.scheduled.save({ text, every }, at);
-  return openSchedule(app, { text, every, at: suggestion?.toISOString(), note: typed === '' ? undefined : t('scheduled.unclear') });
+  return openSchedule(app, {
+    text,
+    every,
+    at: suggestion?.toISOString(),
+    note: typed === '' ? undefined : t('scheduled.unclear'),
+  });
 }

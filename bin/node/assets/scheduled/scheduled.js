@@ -36,8 +36,16 @@ export class Scheduled {
     if (page === null || app.scheduled !== this) return;
     const known = this.items.map(({ ended }) => ended);
     this.items = page.items;
-    for (const { id, ended, kind, text } of this.unread.filter((item) => this.isLoaded && !known.includes(item.ended))) {
-      app.notices.alert({ title: t(`scheduled.alert.${kind}`), body: visible(text), tag: `scheduled-${id}`, message: ended, hash: '#/activity' });
+    for (const { id, ended, kind, text } of this.unread.filter(
+      (item) => this.isLoaded && !known.includes(item.ended),
+    )) {
+      app.notices.alert({
+        title: t(`scheduled.alert.${kind}`),
+        body: visible(text),
+        tag: `scheduled-${id}`,
+        message: ended,
+        hash: '#/activity',
+      });
     }
     this.isLoaded = true;
     app.tell();
@@ -46,7 +54,10 @@ export class Scheduled {
 
   /** @param {import('../../types/frames.js').Frame} frame */
   receive({ type, message }) {
-    const mayBePosted = type === 'message' && message.author === this.app.store.me?.name && (this.isLoading || this.items.some(({ at, ended }) => !ended && at <= message.time));
+    const mayBePosted =
+      type === 'message' &&
+      message.author === this.app.store.me?.name &&
+      (this.isLoading || this.items.some(({ at, ended }) => !ended && at <= message.time));
     const mayBeRenamed = type === 'renamed' && this.items.length > 0;
     if (type !== 'scheduled' && type !== 'resync' && !mayBePosted && !mayBeRenamed) return;
     this.isStale = true;
@@ -55,26 +66,42 @@ export class Scheduled {
 
   get unread() {
     const { kept } = this.app;
-    return kept.is_there ? this.items.filter(({ ended }) => Number(ended) > Number(kept.items.get(ALERTS_READ) ?? 0)) : [];
+    return kept.is_there
+      ? this.items.filter(({ ended }) => Number(ended) > Number(kept.items.get(ALERTS_READ) ?? 0))
+      : [];
   }
 
   markRead() {
-    if (this.unread.length > 0) this.app.kept.set(ALERTS_READ, String(Math.max(...this.unread.map(({ ended }) => Number(ended)))));
+    if (this.unread.length > 0)
+      this.app.kept.set(ALERTS_READ, String(Math.max(...this.unread.map(({ ended }) => Number(ended)))));
   }
 
   /** Creates an item, or changes the one with the draft's id. @param {Draft} draft @param {Date} at */
   async save({ id, to, text, message, thread_only, every }, at) {
     const { app } = this;
     const repeats = every !== undefined && every !== 'never';
-    const body = { text: wellFormed(text), at: at.toISOString(), every, ...(repeats && { zone: zoneName() }), ...(!id && { to, message, thread_only }) };
+    const body = {
+      text: wellFormed(text),
+      at: at.toISOString(),
+      every,
+      ...(repeats && { zone: zoneName() }),
+      ...(!id && { to, message, thread_only }),
+    };
     const json = JSON.stringify([id, body]);
     const request = (this.unsettled = this.unsettled.json === json ? this.unsettled : { json, key: app.ids.next() });
-    const response = await app.api.call(id ? 'PUT' : 'POST', id ? `/v1/scheduled/${id}` : '/v1/scheduled', body, { key: request.key }).catch((error) => {
-      if (error.status >= 400 && error.status < 429) request.json = '';
-      throw error;
-    });
+    const response = await app.api
+      .call(id ? 'PUT' : 'POST', id ? `/v1/scheduled/${id}` : '/v1/scheduled', body, { key: request.key })
+      .catch((error) => {
+        if (error.status >= 400 && error.status < 429) request.json = '';
+        throw error;
+      });
     request.json = '';
-    if (to && response?.not_notified) app.not_notified = withNotes(app.not_notified, { conversation: to, thread: thread_only ? app.route.thread : undefined }, response.not_notified);
+    if (to && response?.not_notified)
+      app.not_notified = withNotes(
+        app.not_notified,
+        { conversation: to, thread: thread_only ? app.route.thread : undefined },
+        response.not_notified,
+      );
     const saved = t(to ? 'scheduled.saved' : 'scheduled.saved.reminder', { time: fullTime(at) });
     app.toast(repeats ? `${saved} ${t(`scheduled.repeats.${every}`)}.` : saved);
   }

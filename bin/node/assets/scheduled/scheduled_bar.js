@@ -26,7 +26,13 @@ export class ScheduledBar {
     show(this.element, items.length > 0);
     show(this.more, items.length > ROWS_MAX);
     say(this.more, items.length > ROWS_MAX ? t('scheduled.all', { count: items.length }) : '');
-    reconcile(this.list, items.slice(0, ROWS_MAX), (item) => JSON.stringify(item), (item) => this.row(item), () => {});
+    reconcile(
+      this.list,
+      items.slice(0, ROWS_MAX),
+      (item) => JSON.stringify(item),
+      (item) => this.row(item),
+      () => {},
+    );
   }
 
   /** @param {import('./scheduled.js').Item} item */
@@ -36,7 +42,12 @@ export class ScheduledBar {
       'li',
       { 'data-testid': 'scheduled-here' },
       icon('clock', 16),
-      h('span', {}, h('time', { datetime: item.at }, fullTime(item.at)), h('bdi', { class: 'muted' }, visible(item.text.replace(/\s+/g, ' ')))),
+      h(
+        'span',
+        {},
+        h('time', { datetime: item.at }, fullTime(item.at)),
+        h('bdi', { class: 'muted' }, visible(item.text.replace(/\s+/g, ' '))),
+      ),
       button('scheduled-edit', t('scheduled.edit'), () => openSchedule(app, item)),
       button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)),
     );

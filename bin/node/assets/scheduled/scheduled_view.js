@@ -19,7 +19,11 @@ export class ScheduledView {
     this.app = app;
     this.list = h('ul', { class: 'cards' });
     this.none = h('p', { class: 'empty muted' }, t('scheduled.none'));
-    const back = h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back'));
+    const back = h(
+      'a',
+      { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') },
+      icon('back'),
+    );
     const add = button('new-reminder', t('scheduled.new.reminder'), () => openSchedule(app, { text: '' }));
     this.element = h(
       'section',
@@ -47,27 +51,68 @@ export class ScheduledView {
 /** @param {App} app @param {HTMLElement} list @param {Item[]} items */
 export function showItems(app, list, items) {
   const { unread } = app.scheduled;
-  const key = (/** @type {Item} */ item) => JSON.stringify([item, item.message && app.previews.get(item.message)?.text]);
+  const key = (/** @type {Item} */ item) =>
+    JSON.stringify([item, item.message && app.previews.get(item.message)?.text]);
   show(list, items.length > 0);
-  reconcile(list, items, key, (item) => card(app, item), (element, item) => set(element, 'data-unread', Number(unread.includes(item))));
+  reconcile(
+    list,
+    items,
+    key,
+    (item) => card(app, item),
+    (element, item) => set(element, 'data-unread', Number(unread.includes(item))),
+  );
 }
 
 /** @param {App} app @param {Item} item */
 function card(app, item) {
   const { kind, to, text, at, state, message, every } = item;
-  const title = to ? t('scheduled.to', { name: visible(app.placeName(to)) }) : t(kind === 'reminder' ? 'scheduled.alert.reminder' : 'scheduled.text.message');
-  const problem = state === 'held' ? t('scheduled.held') : state === 'failed' && t('scheduled.failed', { why: reason({ code: item.code, message: item.reason }) });
+  const title = to
+    ? t('scheduled.to', { name: visible(app.placeName(to)) })
+    : t(kind === 'reminder' ? 'scheduled.alert.reminder' : 'scheduled.text.message');
+  const problem =
+    state === 'held'
+      ? t('scheduled.held')
+      : state === 'failed' && t('scheduled.failed', { why: reason({ code: item.code, message: item.reason }) });
   const original = message && app.previews.get(message);
   const remove = async () => {
-    if (kind === 'reminder' || (await confirm({ title: t('scheduled.delete.ask'), text: t('scheduled.delete.text'), act: t('scheduled.delete') }))) await app.scheduled.cancel(item);
+    if (
+      kind === 'reminder' ||
+      (await confirm({
+        title: t('scheduled.delete.ask'),
+        text: t('scheduled.delete.text'),
+        act: t('scheduled.delete'),
+      }))
+    )
+      await app.scheduled.cancel(item);
   };
   return h(
     'li',
     { class: 'card scheduled', 'data-testid': 'scheduled-item', 'data-state': state },
-    h('p', {}, h('b', {}, h('bdi', {}, title)), ' ', h('time', { class: 'muted', datetime: at }, [fullTime(at), every && t(`scheduled.repeats.${every}`)].filter(Boolean).join(' \u00b7 '))),
+    h(
+      'p',
+      {},
+      h('b', {}, h('bdi', {}, title)),
+      ' ',
+      h(
+        'time',
+        { class: 'muted', datetime: at },
+        [fullTime(at), every && t(`scheduled.repeats.${every}`)].filter(Boolean).join(' \u00b7 '),
+      ),
+    ),
     problem && h('p', { class: 'error' }, problem),
     text && h('p', { class: 'scheduled-text', dir: 'auto' }, text.split('\n').map(visible).join('\n')),
-    message && (original && !original.deleted ? messagePreview(app, original) : h('a', { href: messagePath(message) }, t('scheduled.open'))),
-    h('div', { class: 'acts' }, to && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)), button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () => openSchedule(app, item)), button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove)),
+    message &&
+      (original && !original.deleted
+        ? messagePreview(app, original)
+        : h('a', { href: messagePath(message) }, t('scheduled.open'))),
+    h(
+      'div',
+      { class: 'acts' },
+      to && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)),
+      button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () =>
+        openSchedule(app, item),
+      ),
+      button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove),
+    ),
   );
 }

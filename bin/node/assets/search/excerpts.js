@@ -12,7 +12,14 @@ export function withDisplayNames(parts, mentions, called) {
   const shown = [''];
   for (const { 0: token, 1: name, index } of text.matchAll(/(?<![a-z0-9])[@\uff20]([\w.-]*[a-z0-9])|./gis)) {
     const isRenamed = name !== 'all' && mentions.includes(name?.toLowerCase());
-    const pieces = isRenamed ? [{ piece: `@${called(name.toLowerCase())}`, matches: isMatch.slice(index, index + token.length).includes(true) }] : token.split('').map((piece, at) => ({ piece, matches: isMatch[index + at] }));
+    const pieces = isRenamed
+      ? [
+          {
+            piece: `@${called(name.toLowerCase())}`,
+            matches: isMatch.slice(index, index + token.length).includes(true),
+          },
+        ]
+      : token.split('').map((piece, at) => ({ piece, matches: isMatch[index + at] }));
     for (const { piece, matches } of pieces) {
       if (matches === (shown.length % 2 === 1)) shown.push('');
       shown[shown.length - 1] += piece;

@@ -22,7 +22,11 @@ export function openFileList(app, label) {
     const link = h('a', { href: placeOf(message) }, about);
     return Object.assign(h('li', { class: 'file-row', hidden: cards.length === 0 }, ...cards, link), { message });
   };
-  const files = new PagedList(t('older.files.filter'), (query, next, isWanted) => seek(app, `in:${label} has:file ${query}`, next, isWanted), row);
+  const files = new PagedList(
+    t('older.files.filter'),
+    (query, next, isWanted) => seek(app, `in:${label} has:file ${query}`, next, isWanted),
+    row,
+  );
   const receive = (/** @type {import('../../types/frames.js').Frame} */ frame) => {
     const isGone = frame.type !== 'edited' && invalidatedBy(frame, app.store.me?.name);
     for (const item of [...files.list.children]) if (isGone && isGone(item.message)) item.remove();
@@ -38,10 +42,14 @@ export function openFileList(app, label) {
  */
 export function openJumpToDate(app, label, showMessage) {
   const [today] = fieldsOf(new Date(app.clock.now()));
-  const date = field(t('older.day'), input('day', { type: 'date', value: today, min: '1970-01-02', max: today, 'data-testid': 'jump-day' }));
+  const date = field(
+    t('older.day'),
+    input('day', { type: 'date', value: today, min: '1970-01-02', max: today, 'data-testid': 'jump-day' }),
+  );
   const form = openForm({ title: t('older.date'), action: t('older.jump') }, [date], async ({ day }) => {
     const [before] = (await seek(app, `in:${label} before:${day}`, null, () => form.isConnected, 1)).items;
-    const first = async (/** @type {string} */ query) => (await app.get(`${address(label)}/messages?limit=1&collapsed=true${query}`)).items[0];
+    const first = async (/** @type {string} */ query) =>
+      (await app.get(`${address(label)}/messages?limit=1&collapsed=true${query}`)).items[0];
     const message = (await first(`&after=${before?.seq ?? 0}`)) ?? (await first(''));
     if (message && form.isConnected) showMessage(message.seq);
   });

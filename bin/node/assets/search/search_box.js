@@ -46,7 +46,12 @@ export class SearchBox {
       onclick: () => this.dismiss(),
       onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event),
     });
-    this.list = h('ul', { class: 'hints', id: 'search-suggestions', role: 'listbox', 'aria-label': t('search.suggestions') });
+    this.list = h('ul', {
+      class: 'hints',
+      id: 'search-suggestions',
+      role: 'listbox',
+      'aria-label': t('search.suggestions'),
+    });
     this.element = h('div', { class: 'search-box' }, this.input, this.list);
     this.draw();
   }
@@ -70,7 +75,8 @@ export class SearchBox {
     const found = filter ? await this.find(filter.name, filter.typed) : [];
     if (lookup !== this.lookup) return;
     // Enter must not replace a complete name with a longer one.
-    const isExact = (/** @type {Suggestion} */ { value }) => Number(value.replace(/^[@#]/, '') === filter?.typed.replace(/^[@#]/, ''));
+    const isExact = (/** @type {Suggestion} */ { value }) =>
+      Number(value.replace(/^[@#]/, '') === filter?.typed.replace(/^[@#]/, ''));
     this.suggestions = found.sort((one, other) => isExact(other) - isExact(one)).slice(0, SUGGESTIONS_MAX);
     this.selected = 0;
     this.draw();
@@ -82,7 +88,10 @@ export class SearchBox {
    * @returns {Promise<Suggestion[]>}
    */
   async find(filter, typed) {
-    const keywords = (/** @type {string[]} */ ...values) => values.filter((value) => value.startsWith(typed)).map((value) => ({ value, label: `${filter}:${value}`, note: t(`search.${value}`) }));
+    const keywords = (/** @type {string[]} */ ...values) =>
+      values
+        .filter((value) => value.startsWith(typed))
+        .map((value) => ({ value, label: `${filter}:${value}`, note: t(`search.${value}`) }));
     if (filter === 'has') return keywords('file', 'link');
     if (filter === 'from') return [...keywords('me'), ...(await this.people(typed, ''))];
     if (typed.startsWith('@')) return this.people(typed, '@');
@@ -113,8 +122,21 @@ export class SearchBox {
         this.complete(suggestion);
         this.submit();
       };
-      const attributes = { id: `search-suggestion-${index}`, role: 'option', 'aria-selected': String(index === this.selected), 'data-testid': 'search-suggestion', onmousedown: choose };
-      return h('li', attributes, suggestion.icon, h('bdi', {}, visible(suggestion.label)), suggestion.tag, h('small', { class: 'muted' }, suggestion.note));
+      const attributes = {
+        id: `search-suggestion-${index}`,
+        role: 'option',
+        'aria-selected': String(index === this.selected),
+        'data-testid': 'search-suggestion',
+        onmousedown: choose,
+      };
+      return h(
+        'li',
+        attributes,
+        suggestion.icon,
+        h('bdi', {}, visible(suggestion.label)),
+        suggestion.tag,
+        h('small', { class: 'muted' }, suggestion.note),
+      );
     };
     const isOpen = this.suggestions.length > 0;
     this.list.replaceChildren(...this.suggestions.map(option));

@@ -19,8 +19,16 @@ export class SearchPanel extends SidePanel {
     this.openHit = null;
     this.box = new SearchBox(app, { submit: (query) => this.search(query), down: () => this.links()[0]?.focus() });
     this.status = h('p', { class: 'muted search-status', role: 'status', 'data-testid': 'search-status' });
-    this.list = h('ul', { class: 'search-hits', 'aria-label': t('find.list'), onkeydown: (/** @type {KeyboardEvent} */ event) => this.onListKey(event) });
-    this.older = h('button', { type: 'button', class: 'wide', 'data-testid': 'search-older', onclick: () => this.showOlder() }, t('search.older'));
+    this.list = h('ul', {
+      class: 'search-hits',
+      'aria-label': t('find.list'),
+      onkeydown: (/** @type {KeyboardEvent} */ event) => this.onListKey(event),
+    });
+    this.older = h(
+      'button',
+      { type: 'button', class: 'wide', 'data-testid': 'search-older', onclick: () => this.showOlder() },
+      t('search.older'),
+    );
     this.limit = h('p', { class: 'muted search-status' }, t('search.limit'));
     this.help = this.makeHelp();
     this.body = h('div', { class: 'search-body' }, this.help, this.status, this.list, this.older, this.limit);
@@ -32,14 +40,33 @@ export class SearchPanel extends SidePanel {
 
   makeHelp() {
     const now = new Date();
-    const today = [now.getFullYear(), now.getMonth() + 1, now.getDate()].map((part) => String(part).padStart(2, '0')).join('-');
-    const filters = { from: 'from:', me: 'from:me', in: 'in:', on: `on:${today}`, before: `before:${today}`, after: `after:${today}`, file: 'has:file', link: 'has:link' };
-    const row = (/** @type {string} */ name, /** @type {HTMLElement} */ term) => h('div', {}, h('dt', {}, term), h('dd', {}, t(`search.${name}`)));
+    const today = [now.getFullYear(), now.getMonth() + 1, now.getDate()]
+      .map((part) => String(part).padStart(2, '0'))
+      .join('-');
+    const filters = {
+      from: 'from:',
+      me: 'from:me',
+      in: 'in:',
+      on: `on:${today}`,
+      before: `before:${today}`,
+      after: `after:${today}`,
+      file: 'has:file',
+      link: 'has:link',
+    };
+    const row = (/** @type {string} */ name, /** @type {HTMLElement} */ term) =>
+      h('div', {}, h('dt', {}, term), h('dd', {}, t(`search.${name}`)));
     const rows = [
       ...['phrase', 'not', 'or'].map((name) => row(name, h('code', {}, t(`search.${name}.example`)))),
-      ...Object.entries(filters).map(([name, term]) => row(name, h('button', { type: 'button', onclick: () => this.box.append(term) }, h('code', {}, term)))),
+      ...Object.entries(filters).map(([name, term]) =>
+        row(name, h('button', { type: 'button', onclick: () => this.box.append(term) }, h('code', {}, term))),
+      ),
     ];
-    return h('details', { class: 'search-help', 'data-testid': 'search-help', open: true }, h('summary', {}, t('search.help')), h('dl', {}, ...rows));
+    return h(
+      'details',
+      { class: 'search-help', 'data-testid': 'search-help', open: true },
+      h('summary', {}, t('search.help')),
+      h('dl', {}, ...rows),
+    );
   }
 
   /** @param {string} [query] by default, the previous one */
@@ -81,8 +108,22 @@ export class SearchPanel extends SidePanel {
     const { results, app } = this;
     const hits = results?.hits ?? [];
     // A row is rebuilt when a refresh, a new name or a new day changes what it shows.
-    const key = (/** @type {any} */ hit) => [hit.id, app.placeName(hit.conversation), app.people.called(hit.author), dayName(new Date(hit.time)), hit.files?.length, ...hit.excerpt].join('\n');
-    reconcile(this.list, hits, key, (hit) => this.makeRow(hit), (row, hit) => set(row.firstChild, 'aria-current', hit.id === this.openHit && 'true'));
+    const key = (/** @type {any} */ hit) =>
+      [
+        hit.id,
+        app.placeName(hit.conversation),
+        app.people.called(hit.author),
+        dayName(new Date(hit.time)),
+        hit.files?.length,
+        ...hit.excerpt,
+      ].join('\n');
+    reconcile(
+      this.list,
+      hits,
+      key,
+      (hit) => this.makeRow(hit),
+      (row, hit) => set(row.firstChild, 'aria-current', hit.id === this.openHit && 'true'),
+    );
     say(this.status, results ? statusOf(results) : '');
     show(this.older, results?.hasMore ?? false);
     show(this.limit, Boolean(results?.next) && !results?.hasMore);
@@ -95,7 +136,15 @@ export class SearchPanel extends SidePanel {
       this.openHit = hit.id;
       this.update();
     };
-    return h('li', {}, h('a', { class: 'search-hit', href, 'data-testid': 'search-hit', 'data-id': hit.id, onclick: open }, ...hitContent(this.app, hit, true)));
+    return h(
+      'li',
+      {},
+      h(
+        'a',
+        { class: 'search-hit', href, 'data-testid': 'search-hit', 'data-id': hit.id, onclick: open },
+        ...hitContent(this.app, hit, true),
+      ),
+    );
   }
 
   /** @returns {HTMLElement[]} */

@@ -71,7 +71,8 @@ export class SearchResults {
   onFrame(frame) {
     const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
     if (isInvalid && this.invalidations) {
-      this.invalidations = this.invalidations.length < INVALIDATIONS_MAX ? [...this.invalidations, isInvalid] : [() => true];
+      this.invalidations =
+        this.invalidations.length < INVALIDATIONS_MAX ? [...this.invalidations, isInvalid] : [() => true];
     }
     const isAffected = isInvalid !== null && this.hits.some(isInvalid);
     if (isAffected) {

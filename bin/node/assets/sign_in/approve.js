@@ -22,7 +22,12 @@ export class ApproveView {
     this.tokenHash = undefined;
     this.isLoaded = false;
     this.text = h('p');
-    this.code = input('check', { class: 'one-time-code', 'data-testid': 'approve-code', autocapitalize: 'characters', placeholder: 'XXXX-XXXX' });
+    this.code = input('check', {
+      class: 'one-time-code',
+      'data-testid': 'approve-code',
+      autocapitalize: 'characters',
+      placeholder: 'XXXX-XXXX',
+    });
     this.secondFactor = new CodeField({ allowsRecovery: true });
     this.share = h('input', { type: 'checkbox', 'data-testid': 'approve-share' });
     this.shareField = h('label', { class: 'check' }, this.share, h('span', {}, t('approve.share')));
@@ -48,8 +53,17 @@ export class ApproveView {
       this.error,
       h('div', { class: 'dialog-foot' }, h('a', { class: 'button', href: '#/' }, t('cancel')), this.button),
     );
-    this.done = h('p', { class: 'panel confirmed', tabindex: '-1', 'data-testid': 'approve-done', hidden: true }, icon('check'), t('approve.done'));
-    const back = h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back'));
+    this.done = h(
+      'p',
+      { class: 'panel confirmed', tabindex: '-1', 'data-testid': 'approve-done', hidden: true },
+      icon('check'),
+      t('approve.done'),
+    );
+    const back = h(
+      'a',
+      { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') },
+      icon('back'),
+    );
     this.element = h(
       'section',
       { class: 'page-view', 'data-testid': 'approve-view', 'aria-label': t('approve.title') },
@@ -111,7 +125,12 @@ export class ApproveView {
     try {
       const { password } = this.reauthentication;
       const code = this.secondFactor.input.disabled ? undefined : this.secondFactor.value;
-      await this.app.api.post('/v1/me/approvals', { token_hash: tokenHash, password, code, share_confirmation: password === undefined && this.share.checked });
+      await this.app.api.post('/v1/me/approvals', {
+        token_hash: tokenHash,
+        password,
+        code,
+        share_confirmation: password === undefined && this.share.checked,
+      });
       if (tokenHash !== this.tokenHash) return;
       this.secondFactor.reset();
       this.reauthentication.clear();

@@ -174,7 +174,8 @@ export class Auth {
       app.useTicket();
       await app.api.open(token);
       if (!(await this.enroll())) throw canceled();
-      if (displayName !== '') await app.api.call('PATCH', '/v1/me', { display_name: displayName }).catch((error) => app.toast(error));
+      if (displayName !== '')
+        await app.api.call('PATCH', '/v1/me', { display_name: displayName }).catch((error) => app.toast(error));
       await app.enter();
     } finally {
       this.challenge = null;
@@ -187,7 +188,12 @@ export class Auth {
     const { app, callback } = this;
     this.callback = null;
     if (callback) {
-      const error = callback.error ?? (await this.sendOnce('/v1/sso/finish', callback.grant).then(() => null, (caught) => caught));
+      const error =
+        callback.error ??
+        (await this.sendOnce('/v1/sso/finish', callback.grant).then(
+          () => null,
+          (caught) => caught,
+        ));
       this.outcome = { action: callback.action, values: callback.values, error };
     }
     const failedLogin = this.takeOutcome('login');
@@ -263,8 +269,14 @@ export class Auth {
   async signInWithDirectory(credentials) {
     const { api, nodes, ticket } = this.app;
     nodes.current = nodes.own;
-    let session = await api.call('POST', '/v1/ldap/login', { ...credentials, token: ticket?.token }, { open: true, try_ms: SSO_TIMEOUT_MS });
-    if (session.second_factor_ticket) session = await this.postWithCode('/v1/sso/verify', { ticket: session.second_factor_ticket });
+    let session = await api.call(
+      'POST',
+      '/v1/ldap/login',
+      { ...credentials, token: ticket?.token },
+      { open: true, try_ms: SSO_TIMEOUT_MS },
+    );
+    if (session.second_factor_ticket)
+      session = await this.postWithCode('/v1/sso/verify', { ticket: session.second_factor_ticket });
     await this.open(session);
     await this.finishTicket(ticket);
   }
@@ -286,7 +298,10 @@ export class Auth {
    */
   async sendOnce(path, body, isAnonymous = false) {
     const { api, ids, nodes } = this.app;
-    const response = await api.attempt(nodes.own, 'POST', path, body, ids.next(), { open: isAnonymous, try_ms: SSO_TIMEOUT_MS });
+    const response = await api.attempt(nodes.own, 'POST', path, body, ids.next(), {
+      open: isAnonymous,
+      try_ms: SSO_TIMEOUT_MS,
+    });
     if (!(response instanceof ApiError)) return response.json;
     throw response.status === 0 ? new ApiError(0, 'sso_interrupted') : response;
   }

@@ -15,7 +15,12 @@ export class CodeField {
       // A phone changes its keyboard only when the focus returns.
       this.input.focus();
     };
-    this.toggle = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'code-kind', onclick: toggle });
+    this.toggle = h('button', {
+      type: 'button',
+      class: 'link alternative',
+      'data-testid': 'code-kind',
+      onclick: toggle,
+    });
     this.element = h('div', {}, this.field, allowsRecovery && this.toggle);
     this.reset();
   }

@@ -9,7 +9,12 @@ export class DirectoryFields {
   constructor(name = '') {
     this.name = input('username', { 'data-testid': 'ldap-name', autocomplete: 'username', maxlength: '256' });
     this.name.value = name;
-    this.password = input('password', { 'data-testid': 'ldap-password', type: 'password', autocomplete: 'current-password', maxlength: '1024' });
+    this.password = input('password', {
+      'data-testid': 'ldap-password',
+      type: 'password',
+      autocomplete: 'current-password',
+      maxlength: '1024',
+    });
     this.element = h('div', {}, field(t('sign.name'), this.name), field(t('sign.password'), this.password));
   }
 

@@ -20,18 +20,36 @@ export class Reauthentication {
     this.app = app;
     this.action = action;
     this.restore = restore;
-    this.input = h('input', { type: 'password', 'data-testid': testid, required: true, autocomplete: 'current-password', maxlength: '128' });
+    this.input = h('input', {
+      type: 'password',
+      'data-testid': testid,
+      required: true,
+      autocomplete: 'current-password',
+      maxlength: '128',
+    });
     this.field = field(label, this.input);
     this.note = h('p', { class: 'muted' }, t('reauth.needed'));
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'sso-confirm-error' });
     const leave = () => {
       tellError(this.error, null);
-      if (app.auth.hasDirectory) confirmWithDirectory(app).then(() => focusFirst(this.element.closest('form') ?? this.element));
-      else app.auth.startSso({ purpose: 'confirm', action, values: save?.() }).catch((error) => tellError(this.error, error));
+      if (app.auth.hasDirectory)
+        confirmWithDirectory(app).then(() => focusFirst(this.element.closest('form') ?? this.element));
+      else
+        app.auth
+          .startSso({ purpose: 'confirm', action, values: save?.() })
+          .catch((error) => tellError(this.error, error));
     };
     this.button = h('button', { type: 'button', 'data-testid': 'sso-confirm', onclick: leave });
     this.confirmed = h('p', { class: 'confirmed', 'data-testid': 'confirmed' }, icon('check', 18), t('reauth.done'));
-    this.element = h('div', { class: 'reauthentication' }, this.field, this.note, this.button, this.confirmed, this.error);
+    this.element = h(
+      'div',
+      { class: 'reauthentication' },
+      this.field,
+      this.note,
+      this.button,
+      this.confirmed,
+      this.error,
+    );
     this.update();
   }
 
@@ -81,7 +99,12 @@ export class Reauthentication {
 /** @param {App} app */
 function confirmWithDirectory(app) {
   const fields = new DirectoryFields(app.api.user ?? undefined);
-  const form = { name: 'ldap-confirm', title: t('reauth.provider', { provider: app.auth.provider }), action: t('totp.continue'), content: [fields.element] };
+  const form = {
+    name: 'ldap-confirm',
+    title: t('reauth.provider', { provider: app.auth.provider }),
+    action: t('totp.continue'),
+    content: [fields.element],
+  };
   return askInDialog(app, form, () => app.auth.proveToDirectory({ purpose: 'confirm', ...fields.credentials }));
 }
 
@@ -107,9 +130,17 @@ export function focusFirst(form) {
  * @param {() => Promise<T>} submit
  * @returns {Promise<T | undefined>} the result of `submit` once the dialog has closed, or undefined if it was dismissed
  */
-export function askInDialog(app, { name, testid = `${name}-dialog`, title, action, isDangerous, content, reauthentication, code }, submit) {
+export function askInDialog(
+  app,
+  { name, testid = `${name}-dialog`, title, action, isDangerous, content, reauthentication, code },
+  submit,
+) {
   const error = h('p', { class: 'error', role: 'alert', 'data-testid': `${name}-error` });
-  const button = h('button', { type: 'submit', class: isDangerous ? 'danger' : 'primary', 'data-testid': `${name}-submit` }, action);
+  const button = h(
+    'button',
+    { type: 'submit', class: isDangerous ? 'danger' : 'primary', 'data-testid': `${name}-submit` },
+    action,
+  );
   /** A request may still succeed after the dialog was dismissed, and its result may be shown only once. @type {Promise<T | undefined> | undefined} */
   let result;
   const run = async () => {

@@ -52,12 +52,17 @@ function resetNotice(refusal) {
 async function signInThroughOtherNodes(app, unsentNote) {
   const { own, urls } = app.nodes;
   const hasCookie = (/** @type {string} */ node) => node === own || cookieUrl(own, node, '/v1/token') !== null;
-  const serving = await whichServe(app, urls.filter((node) => !hasCookie(node)));
+  const serving = await whichServe(
+    app,
+    urls.filter((node) => !hasCookie(node)),
+  );
   if (serving.length === 0 || (await whichServe(app, urls.filter(hasCookie))).length > 0) return false;
   app.nodes.current = serving[0];
   app.leave(t('offline.sign_in'));
   // Single sign-on, and a cookie from an earlier visit, work only at the other node's own address.
-  const links = serving.map((node) => `${node}/${location.hash}`).map((url) => h('a', { href: url }, new URL(url).host));
+  const links = serving
+    .map((node) => `${node}/${location.hash}`)
+    .map((url) => h('a', { href: url }, new URL(url).host));
   showNotes(app, h('p', {}, `${unsentNote} ${t('offline.others')}`), ...links);
   reloadWhenNodeReturns(app);
   return true;
@@ -89,7 +94,7 @@ function showNotes(app, ...children) {
 async function reloadWhenNodeReturns(app) {
   let hasBegun = false;
   for (const type of ['beforeinput', 'submit']) addEventListener(type, () => (hasBegun = true), { once: true });
-  for (let isBack = false; app.screen === 'sign' && !hasBegun; ) {
+  for (let isBack = false; app.screen === 'sign' && !hasBegun;) {
     if (isBack) return location.reload();
     await pause(PROBE_PAUSE_MS);
     isBack = (await whichServe(app, [app.nodes.own])).length > 0;
@@ -102,6 +107,10 @@ async function reloadWhenNodeReturns(app) {
  * @param {string[]} nodes
  */
 async function whichServe({ api }, nodes) {
-  const responses = await Promise.all(nodes.map((node) => api.attempt(node, 'GET', '/v1/setup', undefined, null, { open: true, try_ms: PROBE_TIMEOUT_MS })));
+  const responses = await Promise.all(
+    nodes.map((node) =>
+      api.attempt(node, 'GET', '/v1/setup', undefined, null, { open: true, try_ms: PROBE_TIMEOUT_MS }),
+    ),
+  );
   return nodes.filter((_node, index) => !(responses[index] instanceof ApiError));
 }

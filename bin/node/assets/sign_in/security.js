@@ -17,16 +17,18 @@ import { replaceRecoveryCodes, setUpTwoFactor, turnOffTwoFactor } from './two_fa
 const FEW_RECOVERY_CODES = 2;
 
 /** The dialogs by the action of their `Reauthentication`. @type {Map<string, (app: App) => Promise<unknown>>} */
-const DIALOGS = new Map(Object.entries({
-  'totp-setup': setUpTwoFactor,
-  'totp-codes': replaceRecoveryCodes,
-  'totp-off': turnOffTwoFactor,
-  'sso-link': linkProvider,
-  'sso-unlink': unlinkProvider,
-  'email-set': setAddress,
-  'email-remove': removeAddress,
-  delete: openDeleteAccount,
-}));
+const DIALOGS = new Map(
+  Object.entries({
+    'totp-setup': setUpTwoFactor,
+    'totp-codes': replaceRecoveryCodes,
+    'totp-off': turnOffTwoFactor,
+    'sso-link': linkProvider,
+    'sso-unlink': unlinkProvider,
+    'email-set': setAddress,
+    'email-remove': removeAddress,
+    delete: openDeleteAccount,
+  }),
+);
 
 export class SecurityPanel {
   /**
@@ -47,9 +49,21 @@ export class SecurityPanel {
     this.sso = row('sso-status', t('sso.title'), this.link, this.unlink);
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'security-error' });
     this.resets = h('div', { class: 'muted' });
-    this.history = h('div', { class: 'reset-history', 'data-testid': 'security-resets', hidden: true }, h('h3', {}, t('reset.history')), this.resets);
+    this.history = h(
+      'div',
+      { class: 'reset-history', 'data-testid': 'security-resets', hidden: true },
+      h('h3', {}, t('reset.history')),
+      this.resets,
+    );
     const rows = h('ul', { class: 'integration-rows' }, this.totp.element, this.codes.element, this.sso.element);
-    this.element = h('div', { class: 'panel security', 'data-testid': 'security', hidden: true }, h('h2', {}, t('security.title')), rows, this.history, this.error);
+    this.element = h(
+      'div',
+      { class: 'panel security', 'data-testid': 'security', hidden: true },
+      h('h2', {}, t('security.title')),
+      rows,
+      this.history,
+      this.error,
+    );
   }
 
   /** Makes the next update reload. */
@@ -119,7 +133,12 @@ export class SecurityPanel {
  */
 function row(testid, title, ...actions) {
   const status = h('small', { class: 'muted', 'data-testid': testid });
-  const element = h('li', { class: 'integration-row' }, h('div', { class: 'card-text' }, h('b', {}, title), status), h('div', { class: 'acts' }, ...actions));
+  const element = h(
+    'li',
+    { class: 'integration-row' },
+    h('div', { class: 'card-text' }, h('b', {}, title), status),
+    h('div', { class: 'acts' }, ...actions),
+  );
   return { element, status };
 }
 
@@ -130,8 +149,16 @@ function linkProvider(app) {
   const values = { provider: auth.provider };
   const reauthentication = new Reauthentication(app, 'sso-link');
   const content = [h('p', {}, t('sso.link.text', values)), reauthentication.element];
-  const form = { name: 'sso-link', title: t('sso.link.ask', values), action: t('totp.continue'), content, reauthentication };
-  return askInDialog(app, form, () => auth.startSso({ purpose: 'link', action: 'linked' }, { password: reauthentication.password }));
+  const form = {
+    name: 'sso-link',
+    title: t('sso.link.ask', values),
+    action: t('totp.continue'),
+    content,
+    reauthentication,
+  };
+  return askInDialog(app, form, () =>
+    auth.startSso({ purpose: 'link', action: 'linked' }, { password: reauthentication.password }),
+  );
 }
 
 /** @param {App} app */
@@ -141,7 +168,9 @@ function linkDirectory(app) {
   const reauthentication = new Reauthentication(app, 'sso-link', { label: t('ldap.link.password') });
   const content = [h('p', {}, t('ldap.link.text', values)), fields.element, reauthentication.element];
   const form = { name: 'sso-link', title: t('sso.link.ask', values), action: t('sso.link'), content };
-  return askInDialog(app, form, () => app.auth.proveToDirectory({ purpose: 'link', ...fields.credentials, account_password: reauthentication.password }));
+  return askInDialog(app, form, () =>
+    app.auth.proveToDirectory({ purpose: 'link', ...fields.credentials, account_password: reauthentication.password }),
+  );
 }
 
 /** @param {App} app */
@@ -149,6 +178,15 @@ function unlinkProvider(app) {
   const values = { provider: app.auth.provider ?? t('sso.title') };
   const reauthentication = new Reauthentication(app, 'sso-unlink');
   const content = [h('p', {}, t('sso.unlink.text')), reauthentication.element];
-  const form = { name: 'sso-unlink', title: t('sso.unlink.ask', values), action: t('sso.unlink'), isDangerous: true, content, reauthentication };
-  return askInDialog(app, form, () => app.api.call('DELETE', '/v1/me/identity', { password: reauthentication.password }));
+  const form = {
+    name: 'sso-unlink',
+    title: t('sso.unlink.ask', values),
+    action: t('sso.unlink'),
+    isDangerous: true,
+    content,
+    reauthentication,
+  };
+  return askInDialog(app, form, () =>
+    app.api.call('DELETE', '/v1/me/identity', { password: reauthentication.password }),
+  );
 }

@@ -23,7 +23,9 @@ export class SignOut {
     await app.part('', async () => {
       if (!isConnected) return this.postpone();
       await Promise.all([app.marks.hurry(), app.followed.marks.hurry()]);
-      await app.api.post('/v1/logout').catch((/** @type {any} */ error) => (isPassing(error) ? this.postpone() : Promise.reject(error)));
+      await app.api
+        .post('/v1/logout')
+        .catch((/** @type {any} */ error) => (isPassing(error) ? this.postpone() : Promise.reject(error)));
     });
   }
 
@@ -37,7 +39,11 @@ export class SignOut {
 
   /** Follows the other tabs, which have no connection either. */
   watch() {
-    addEventListener('storage', ({ key, newValue }) => key === PENDING && newValue !== null && this.app.screen === 'main' && this.app.part('', () => {}));
+    addEventListener(
+      'storage',
+      ({ key, newValue }) =>
+        key === PENDING && newValue !== null && this.app.screen === 'main' && this.app.part('', () => {}),
+    );
   }
 
   /** Throws if the browser cannot remember it, because a reload would then sign in again. */
@@ -60,7 +66,9 @@ export class SignOut {
     const { api } = this;
     // A sign-in in another tab replaces the cookie, and cancels this.
     if (this.isPending && (api.token !== null || (await api.resume())) && this.isPending) {
-      await api.call('POST', '/v1/logout', undefined, { patience_ms: 0 }).catch((error) => (isPassing(error) ? Promise.reject(error) : null));
+      await api
+        .call('POST', '/v1/logout', undefined, { patience_ms: 0 })
+        .catch((error) => (isPassing(error) ? Promise.reject(error) : null));
     }
     this.cancel();
   }

@@ -19,14 +19,23 @@ export class SsoChoice {
     this.onPassword = onPassword;
     /** Null until the user chooses. @type {boolean | null} */
     this.wantsPassword = null;
-    this.button = h('button', { type: 'button', class: 'wide', 'data-testid': 'sign-sso', onclick: () => this.start() });
+    this.button = h('button', {
+      type: 'button',
+      class: 'wide',
+      'data-testid': 'sign-sso',
+      onclick: () => this.start(),
+    });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'sign-sso-error' });
     this.divider = h('p', { class: 'muted divider' }, t('sso.or'));
     const reveal = () => {
       this.wantsPassword = true;
       onPassword();
     };
-    this.reveal = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'sign-with-password', onclick: reveal }, t('sso.owner'));
+    this.reveal = h(
+      'button',
+      { type: 'button', class: 'link alternative', 'data-testid': 'sign-with-password', onclick: reveal },
+      t('sso.owner'),
+    );
     this.element = h('div', { class: 'sso-choice' }, this.button, this.error, this.divider, this.reveal);
   }
 
@@ -88,7 +97,9 @@ export class SsoChoice {
     }
     tellError(this.error, null);
     this.button.disabled = true;
-    await auth.startSso({ purpose: 'login', action: 'login' }, { token: ticket?.token }).catch((error) => this.showError(error));
+    await auth
+      .startSso({ purpose: 'login', action: 'login' }, { token: ticket?.token })
+      .catch((error) => this.showError(error));
     // Also after success: the Back button may restore this page as it is.
     this.button.disabled = false;
     this.button.focus();
@@ -101,11 +112,35 @@ export class CodeStep {
     this.app = app;
     this.code = new CodeField({ allowsRecovery: true });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'code-error' });
-    this.button = h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'code-submit' }, t('totp.verify'));
-    this.back = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'code-cancel', onclick: () => app.auth.challenge?.cancel() }, t('back'));
+    this.button = h(
+      'button',
+      { type: 'submit', class: 'primary wide', 'data-testid': 'code-submit' },
+      t('totp.verify'),
+    );
+    this.back = h(
+      'button',
+      {
+        type: 'button',
+        class: 'link alternative',
+        'data-testid': 'code-cancel',
+        onclick: () => app.auth.challenge?.cancel(),
+      },
+      t('back'),
+    );
     const onsubmit = (/** @type {Event} */ event) => this.submit(event);
-    const content = [h('h2', {}, t('totp.title')), h('p', { class: 'muted' }, t('totp.prompt')), this.code.element, this.error, this.button, this.back];
-    this.element = h('form', { class: 'sign-form sign-step', 'data-testid': 'code-form', hidden: true, onsubmit }, ...content);
+    const content = [
+      h('h2', {}, t('totp.title')),
+      h('p', { class: 'muted' }, t('totp.prompt')),
+      this.code.element,
+      this.error,
+      this.button,
+      this.back,
+    ];
+    this.element = h(
+      'form',
+      { class: 'sign-form sign-step', 'data-testid': 'code-form', hidden: true, onsubmit },
+      ...content,
+    );
   }
 
   get isShown() {
@@ -148,10 +183,25 @@ export class EnrollmentStep {
   constructor(app) {
     this.app = app;
     this.text = h('p', { class: 'muted' });
-    this.button = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'enroll-start', onclick: () => this.start() }, t('totp.set_up'));
+    this.button = h(
+      'button',
+      { type: 'button', class: 'primary wide', 'data-testid': 'enroll-start', onclick: () => this.start() },
+      t('totp.set_up'),
+    );
     const signOut = () => app.signingOut.signOut().catch((error) => app.toast(error));
-    const leave = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'enroll-sign-out', onclick: signOut }, t('account.out'));
-    this.element = h('div', { class: 'sign-form sign-step', 'data-testid': 'enroll', hidden: true }, h('h2', {}, t('totp.setup')), this.text, this.button, leave);
+    const leave = h(
+      'button',
+      { type: 'button', class: 'link alternative', 'data-testid': 'enroll-sign-out', onclick: signOut },
+      t('account.out'),
+    );
+    this.element = h(
+      'div',
+      { class: 'sign-form sign-step', 'data-testid': 'enroll', hidden: true },
+      h('h2', {}, t('totp.setup')),
+      this.text,
+      this.button,
+      leave,
+    );
   }
 
   update() {

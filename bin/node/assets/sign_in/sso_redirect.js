@@ -31,7 +31,10 @@ export function redirect({ url, ticket }, intent) {
   // The provider returns to the cluster's public address, which cannot read the storage of a node's own address.
   if (origin !== location.origin) throw new ApiError(0, 'sso_other_origin', `“${host}”`);
   try {
-    sessionStorage.setItem(STORAGE_KEY, JSON.stringify({ intent, ticket, state: searchParams.get('state'), hash: location.hash }));
+    sessionStorage.setItem(
+      STORAGE_KEY,
+      JSON.stringify({ intent, ticket, state: searchParams.get('state'), hash: location.hash }),
+    );
   } catch {
     throw new ApiError(0, 'sso_no_storage');
   }
@@ -54,7 +57,9 @@ export function takeCallback() {
   }
   const { intent, ticket, state } = saved;
   const code = query.get('code');
-  return code && !query.has('error') ? { ...intent, grant: { ticket, code, state } } : { ...intent, error: providerError(query) };
+  return code && !query.has('error')
+    ? { ...intent, grant: { ticket, code, state } }
+    : { ...intent, error: providerError(query) };
 }
 
 /** @returns {{intent: Intent, ticket: string, state: string, hash: string} | null} */

@@ -30,7 +30,15 @@ export async function setUpTwoFactor(app) {
     h('p', {}, t('totp.scan')),
     qrCode(seed.qr),
     h('p', { class: 'muted totp-manual' }, t('totp.manual')),
-    h('p', { class: 'totp-secret' }, h('code', { 'data-testid': 'totp-secret', translate: 'no' }, ...seed.secret.match(/.{1,4}/g).map((/** @type {string} */ group) => h('span', {}, group)))),
+    h(
+      'p',
+      { class: 'totp-secret' },
+      h(
+        'code',
+        { 'data-testid': 'totp-secret', translate: 'no' },
+        ...seed.secret.match(/.{1,4}/g).map((/** @type {string} */ group) => h('span', {}, group)),
+      ),
+    ),
     code.element,
     // A phone cannot scan its own screen.
     h('a', { class: 'alternative totp-open', href: seed.uri }, t('totp.open')),
@@ -45,7 +53,9 @@ export async function setUpTwoFactor(app) {
 /** @param {App} app */
 export async function replaceRecoveryCodes(app) {
   const labels = { title: t('totp.codes.replace'), text: t('totp.codes.replace.text'), action: t('totp.continue') };
-  const replaced = await askForProof(app, 'totp-codes', labels, (proof) => app.api.post('/v1/me/totp/recovery-codes', proof));
+  const replaced = await askForProof(app, 'totp-codes', labels, (proof) =>
+    app.api.post('/v1/me/totp/recovery-codes', proof),
+  );
   if (replaced) await showRecoveryCodes(app, replaced.recovery_codes);
 }
 
@@ -64,7 +74,14 @@ export async function removeTwoFactor(app, name) {
   const path = `/v1/admin/users/${name}/totp`;
   try {
     if (!(await app.get(path)).totp) return app.toast(t('totp.remove.none', { name }));
-    if (!(await confirm({ title: t('totp.remove.ask', { name }), text: t('totp.remove.text'), act: t('members.remove.act') }))) return;
+    if (
+      !(await confirm({
+        title: t('totp.remove.ask', { name }),
+        text: t('totp.remove.text'),
+        act: t('members.remove.act'),
+      }))
+    )
+      return;
     await app.api.call('DELETE', path);
     app.toast(t('totp.remove.done', { name }));
   } catch (error) {
@@ -83,7 +100,9 @@ function askForProof(app, name, { text, ...labels }, submit) {
   const reauthentication = new Reauthentication(app, name);
   const code = app.auth.security?.totp ? new CodeField({ allowsRecovery: true }) : undefined;
   const content = [h('p', {}, text), reauthentication.element, code?.element];
-  return askInDialog(app, { name, ...labels, content, reauthentication, code }, () => submit({ password: reauthentication.password, code: code?.value }));
+  return askInDialog(app, { name, ...labels, content, reauthentication, code }, () =>
+    submit({ password: reauthentication.password, code: code?.value }),
+  );
 }
 
 /**
@@ -93,9 +112,26 @@ function askForProof(app, name, { text, ...labels }, submit) {
 function qrCode(rows) {
   const size = rows.length + 2 * QUIET_ZONE;
   const pixels = size * Math.max(2, Math.floor(QR_PIXELS_MAX / size));
-  const runs = rows.flatMap((row, y) => [...row.matchAll(/1+/g)].map((run) => `M${run.index + QUIET_ZONE} ${y + QUIET_ZONE}h${run[0].length}v1h-${run[0].length}z`));
-  const attributes = { class: 'qr-code', 'data-testid': 'totp-qr', role: 'img', 'aria-label': t('totp.qr'), viewBox: `0 0 ${size} ${size}`, width: pixels, height: pixels };
-  return s('svg', attributes, s('rect', { width: size, height: size, fill: '#fff' }), s('path', { d: runs.join(''), fill: '#000' }));
+  const runs = rows.flatMap((row, y) =>
+    [...row.matchAll(/1+/g)].map(
+      (run) => `M${run.index + QUIET_ZONE} ${y + QUIET_ZONE}h${run[0].length}v1h-${run[0].length}z`,
+    ),
+  );
+  const attributes = {
+    class: 'qr-code',
+    'data-testid': 'totp-qr',
+    role: 'img',
+    'aria-label': t('totp.qr'),
+    viewBox: `0 0 ${size} ${size}`,
+    width: pixels,
+    height: pixels,
+  };
+  return s(
+    'svg',
+    attributes,
+    s('rect', { width: size, height: size, fill: '#fff' }),
+    s('path', { d: runs.join(''), fill: '#000' }),
+  );
 }
 
 /**
@@ -105,10 +141,17 @@ function qrCode(rows) {
  */
 function showRecoveryCodes(app, codes) {
   const text = `${codes.join('\n')}\n`;
-  const list = h('ul', { class: 'recovery-codes', 'data-testid': 'recovery-codes', translate: 'no' }, ...codes.map((code) => h('li', {}, code)));
+  const list = h(
+    'ul',
+    { class: 'recovery-codes', 'data-testid': 'recovery-codes', translate: 'no' },
+    ...codes.map((code) => h('li', {}, code)),
+  );
   const status = h('small', { class: 'muted', role: 'status' });
   const copy = button('recovery-copy', t('link.copy'), async () => {
-    const isCopied = await navigator.clipboard?.writeText(text).then(() => true, () => false);
+    const isCopied = await navigator.clipboard?.writeText(text).then(
+      () => true,
+      () => false,
+    );
     // A page without TLS has no clipboard API, and copies the selection instead.
     if (!isCopied) getSelection()?.selectAllChildren(list);
     if (isCopied || document.execCommand('copy')) say(status, t('link.copied'));
@@ -118,8 +161,17 @@ function showRecoveryCodes(app, codes) {
     h('a', { href: url, download: `holdfast-recovery-codes-${app.api.who?.name}.txt` }).click();
     setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD_LIFETIME_MS);
   });
-  const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'recovery-done', onclick: () => element.close() }, t('totp.codes.saved'));
-  const content = [h('p', {}, t('totp.codes.once')), list, h('div', { class: 'acts recovery-actions' }, copy, download, status), h('div', { class: 'dialog-foot' }, done)];
+  const done = h(
+    'button',
+    { type: 'button', class: 'primary', 'data-testid': 'recovery-done', onclick: () => element.close() },
+    t('totp.codes.saved'),
+  );
+  const content = [
+    h('p', {}, t('totp.codes.once')),
+    list,
+    h('div', { class: 'acts recovery-actions' }, copy, download, status),
+    h('div', { class: 'dialog-foot' }, done),
+  ];
   const element = dialog('recovery-dialog', t('totp.codes'), ...content);
   keepOpen(element);
   copy.focus();

@@ -38,7 +38,10 @@ export class Followed {
     this.during = null;
     /** Resolves when no load is due. @type {Promise<void>} */
     this.loaded = Promise.resolve();
-    this.marks = new Marks((id, upto) => app.api.post(`/v1/threads/${id}/read`, { upto }), () => {});
+    this.marks = new Marks(
+      (id, upto) => app.api.post(`/v1/threads/${id}/read`, { upto }),
+      () => {},
+    );
   }
 
   /** Loads the list, once per session. */
@@ -74,7 +77,9 @@ export class Followed {
   reload(delayMs = RELOAD_MS) {
     if (!this.isStarted || this.isReloadDue) return;
     this.isReloadDue = true;
-    this.loaded = this.loaded.then(() => new Promise((resolve) => setTimeout(resolve, delayMs))).then(() => this.load());
+    this.loaded = this.loaded
+      .then(() => new Promise((resolve) => setTimeout(resolve, delayMs)))
+      .then(() => this.load());
   }
 
   async load() {
@@ -123,9 +128,14 @@ export class Followed {
   /** @param {FollowedThread & {following: boolean}} frame */
   update(frame) {
     const key = `${frame.conversation}/${frame.seq}`;
-    const [known, thread, open] = [this.threads.get(key), this.newer({ ...frame }), this.opened(frame.conversation, frame.seq)];
+    const [known, thread, open] = [
+      this.threads.get(key),
+      this.newer({ ...frame }),
+      this.opened(frame.conversation, frame.seq),
+    ];
     // A marker that another device has moved back stays there, like one that was moved here.
-    if (open && known && frame.following && thread.read_upto !== known.read_upto) open.is_left = thread.read_upto < known.read_upto;
+    if (open && known && frame.following && thread.read_upto !== known.read_upto)
+      open.is_left = thread.read_upto < known.read_upto;
     if (frame.following) this.threads.set(key, thread);
     else this.threads.delete(key);
     this.changed();
@@ -137,7 +147,12 @@ export class Followed {
    */
   newer(reported) {
     const known = this.get(reported.conversation, reported.seq);
-    return known && known.read_upto > reported.read_upto && known.last_seq >= reported.last_seq && this.marks.isAhead(known.id) ? known : reported;
+    return known &&
+      known.read_upto > reported.read_upto &&
+      known.last_seq >= reported.last_seq &&
+      this.marks.isAhead(known.id)
+      ? known
+      : reported;
   }
 
   /** @param {any} reply */
@@ -165,7 +180,10 @@ export class Followed {
    */
   mayStartFollowing({ conversation, author, thread_author, thread_mentions = [], mentions = [] }) {
     const { store } = this.app;
-    return [author, thread_author, ...thread_mentions, ...mentions].includes(store.me?.name) || isDirect(store.conversation(conversation));
+    return (
+      [author, thread_author, ...thread_mentions, ...mentions].includes(store.me?.name) ||
+      isDirect(store.conversation(conversation))
+    );
   }
 
   /**
@@ -181,7 +199,8 @@ export class Followed {
     const { store } = this.app;
     const read = replies.filter((reply) => reply.seq <= upto && store.isNews(thread, reply));
     const unread = upto >= thread.last_seq ? 0 : Math.max(0, thread.unread - read.length);
-    const mentions = thread.mentions - read.filter((reply) => reply.thread_only && reply.mentions?.includes(store.me?.name)).length;
+    const mentions =
+      thread.mentions - read.filter((reply) => reply.thread_only && reply.mentions?.includes(store.me?.name)).length;
     Object.assign(thread, { unread, mentions: Math.min(unread, Math.max(0, mentions)), read_upto: upto });
     this.marks.add(thread.id, upto);
     this.changed();

@@ -25,10 +25,18 @@ export function threadSummary(app, { replies, repliers = [], last_reply }, unrea
   const count = t('message.replies', { n: replies });
   return h(
     'button',
-    { type: 'button', class: 'thread-summary', 'data-testid': 'replies', 'data-count': count, 'data-unread': unread, onclick },
+    {
+      type: 'button',
+      class: 'thread-summary',
+      'data-testid': 'replies',
+      'data-count': count,
+      'data-unread': unread,
+      onclick,
+    },
     ...repliers.map((name) => avatar(name, { size: 'tiny', called: app.people.called(name) })),
     h('b', {}, count),
     unread > 0 && h('span', { class: 'unread' }, t('talk.jump', { n: unread })),
-    last_reply && h('time', { class: 'muted', datetime: last_reply }, t('thread.last', { time: shortTime(last_reply) })),
+    last_reply &&
+      h('time', { class: 'muted', datetime: last_reply }, t('thread.last', { time: shortTime(last_reply) })),
   );
 }

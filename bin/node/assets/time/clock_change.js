@@ -19,7 +19,9 @@ export function nextClockChange(now) {
   let before = Math.floor(now / MINUTE_MS);
   const offset = offsetAt(before);
   const key = `clock-change:${offset}`;
-  let after = Array.from({ length: WEEKS_MAX }, (_, week) => before + (week + 1) * WEEK_MINUTES).find((minute) => offsetAt(minute) !== offset);
+  let after = Array.from({ length: WEEKS_MAX }, (_, week) => before + (week + 1) * WEEK_MINUTES).find(
+    (minute) => offsetAt(minute) !== offset,
+  );
   if (after === undefined) return { key, value: '' };
   while (after - before > 1) {
     /** @type {number} */

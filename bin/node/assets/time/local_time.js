@@ -13,7 +13,10 @@ export function twoDigits(number) {
 
 /** The values of a date input and a time input. @param {Date} date @returns {[string, string]} */
 export function fieldsOf(date) {
-  return [`${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())}`, `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}`];
+  return [
+    `${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())}`,
+    `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}`,
+  ];
 }
 
 /** The reverse. It throws for a time that a clock change skips. @param {string} day @param {string} time */
@@ -33,7 +36,14 @@ export function daysLater(now, days, time = MORNING) {
 export function fullTime(time) {
   const date = new Date(time);
   const year = date.getFullYear() === new Date().getFullYear() ? undefined : 'numeric';
-  return date.toLocaleString(locale(), { weekday: 'short', year, month: 'short', day: 'numeric', hour: 'numeric', minute: '2-digit' });
+  return date.toLocaleString(locale(), {
+    weekday: 'short',
+    year,
+    month: 'short',
+    day: 'numeric',
+    hour: 'numeric',
+    minute: '2-digit',
+  });
 }
 
 /** Moves the first time of a reminder for weekdays off the weekend. @param {Date} at @param {string} [every] */

@@ -14,7 +14,13 @@ import { dialog, keepOpen, tellError } from '../view/dialogs.js';
  * @returns {HTMLElement}
  */
 export function field(label, control, note) {
-  return h('label', { class: 'field' }, h('span', {}, label), control, note ? h('small', { class: 'muted' }, note) : null);
+  return h(
+    'label',
+    { class: 'field' },
+    h('span', {}, label),
+    control,
+    note ? h('small', { class: 'muted' }, note) : null,
+  );
 }
 
 /**
@@ -23,7 +29,14 @@ export function field(label, control, note) {
  * @returns {HTMLInputElement}
  */
 export function input(name, attributes = {}) {
-  return h('input', { name, required: true, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', ...attributes });
+  return h('input', {
+    name,
+    required: true,
+    autocomplete: 'off',
+    autocapitalize: 'none',
+    spellcheck: 'false',
+    ...attributes,
+  });
 }
 
 /**
@@ -33,7 +46,11 @@ export function input(name, attributes = {}) {
  * @returns {HTMLSelectElement}
  */
 export function select(name, options, selected) {
-  return h('select', { name }, ...options.map(([value, label]) => h('option', { value, selected: value === selected }, label)));
+  return h(
+    'select',
+    { name },
+    ...options.map(([value, label]) => h('option', { value, selected: value === selected }, label)),
+  );
 }
 
 /**
@@ -54,7 +71,16 @@ export function button(testid, label, onclick) {
  */
 export function searchField(testid, label, oninput) {
   const onkeydown = (/** @type {KeyboardEvent} */ event) => event.key === 'Enter' && event.preventDefault();
-  return input('', { type: 'search', class: 'list-filter', required: false, placeholder: label, 'aria-label': label, 'data-testid': testid, oninput, onkeydown });
+  return input('', {
+    type: 'search',
+    class: 'list-filter',
+    required: false,
+    placeholder: label,
+    'aria-label': label,
+    'data-testid': testid,
+    oninput,
+    onkeydown,
+  });
 }
 
 /**
@@ -73,7 +99,9 @@ export function openForm({ title, action }, fields, submit) {
     submitButton.disabled = true;
     tellError(error, null);
     try {
-      const next = await submit(Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()])));
+      const next = await submit(
+        Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()])),
+      );
       element.close();
       if (typeof next === 'function') next();
       else if (next) showSecrets(title, next);
@@ -95,21 +123,43 @@ export function openForm({ title, action }, fields, submit) {
  */
 export function showSecrets(title, secrets, ...notes) {
   const rows = secrets.map(({ label, value }) => {
-    const attributes = { readonly: true, 'data-testid': 'secret', 'aria-label': label, onfocus: () => text.setSelectionRange(0, value.length, 'backward') };
+    const attributes = {
+      readonly: true,
+      'data-testid': 'secret',
+      'aria-label': label,
+      onfocus: () => text.setSelectionRange(0, value.length, 'backward'),
+    };
     const lines = value.split('\n').length;
     /** @type {HTMLInputElement | HTMLTextAreaElement} */
-    const text = lines > 1 ? h('textarea', { ...attributes, rows: lines, wrap: 'off' }, value) : h('input', { ...attributes, value });
+    const text =
+      lines > 1
+        ? h('textarea', { ...attributes, rows: lines, wrap: 'off' }, value)
+        : h('input', { ...attributes, value });
     const status = h('small', { class: 'muted', role: 'status' });
     const copy = button('copy-secret', t('link.copy'), async () => {
       text.focus();
       // A page without TLS has no clipboard API, and copies the selection instead.
-      const isCopied = await navigator.clipboard?.writeText(value).then(() => true, () => false);
+      const isCopied = await navigator.clipboard?.writeText(value).then(
+        () => true,
+        () => false,
+      );
       if (isCopied || document.execCommand('copy')) say(status, t('link.copied'));
     });
     return h('div', { class: 'made-link' }, h('b', {}, label), h('div', { class: 'inline-form' }, text, copy), status);
   });
-  const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'secret-done', onclick: () => element.close() }, t('secret.done'));
-  const element = dialog('secret-dialog', title, h('p', {}, t('secret.once')), ...rows, ...notes, h('div', { class: 'dialog-foot' }, done));
+  const done = h(
+    'button',
+    { type: 'button', class: 'primary', 'data-testid': 'secret-done', onclick: () => element.close() },
+    t('secret.done'),
+  );
+  const element = dialog(
+    'secret-dialog',
+    title,
+    h('p', {}, t('secret.once')),
+    ...rows,
+    ...notes,
+    h('div', { class: 'dialog-foot' }, done),
+  );
   keepOpen(element);
   element.querySelector('[data-testid="copy-secret"]').focus();
 }
@@ -124,9 +174,20 @@ export function showSecrets(title, secrets, ...notes) {
  */
 export function showRows(list, testid, rows) {
   const make = (/** @type {Row} */ row) =>
-    h('li', { class: 'integration-row', 'data-testid': testid }, h('div', { class: 'card-text' }, h('bdi', {}), h('small', { class: 'muted' })), h('div', { class: 'acts' }, ...row.actions()));
-  reconcile(list, rows, (row) => row.id, make, (element, { title, details }) => {
-    say(element.querySelector('bdi'), visible(title));
-    say(element.querySelector('small'), visible(details.filter(Boolean).join(' \u00b7 ')));
-  });
+    h(
+      'li',
+      { class: 'integration-row', 'data-testid': testid },
+      h('div', { class: 'card-text' }, h('bdi', {}), h('small', { class: 'muted' })),
+      h('div', { class: 'acts' }, ...row.actions()),
+    );
+  reconcile(
+    list,
+    rows,
+    (row) => row.id,
+    make,
+    (element, { title, details }) => {
+      say(element.querySelector('bdi'), visible(title));
+      say(element.querySelector('small'), visible(details.filter(Boolean).join(' \u00b7 ')));
+    },
+  );
 }

@@ -52,7 +52,8 @@ export class ListPanel extends SidePanel {
 
   /** @param {import('../../types/frames.js').Frame} frame */
   receive(frame) {
-    if ((frame.type === 'renamed' || frame.type === 'discarded') && frame.conversation === this.content?.label) this.forget();
+    if ((frame.type === 'renamed' || frame.type === 'discarded') && frame.conversation === this.content?.label)
+      this.forget();
     else this.content?.receive?.(frame);
   }
 }

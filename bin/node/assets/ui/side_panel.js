@@ -25,7 +25,14 @@ export class SidePanel {
     const close = iconButton('close', closeLabel, { 'data-testid': `${name}-close`, onclick: () => this.close() });
     this.element = h(
       'section',
-      { class: 'side-panel', tabindex: '-1', 'data-testid': `${name}-panel`, hidden: true, onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event), onclick: (/** @type {Event} */ event) => this.onClick(event) },
+      {
+        class: 'side-panel',
+        tabindex: '-1',
+        'data-testid': `${name}-panel`,
+        hidden: true,
+        onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event),
+        onclick: (/** @type {Event} */ event) => this.onClick(event),
+      },
       h('div', { class: 'pane-head' }, h('div', { class: 'titles' }, this.title), close),
     );
   }
@@ -64,7 +71,8 @@ export class SidePanel {
     const hasReturned = isInFront && this.element.classList.contains('behind');
     this.element.classList.toggle('behind', !isInFront);
     // On a phone, the view that had the focus is now covered.
-    if (hasReturned && matchMedia(NARROW).matches) (this.element.querySelector('[aria-current]') ?? this.element).focus({ preventScroll: true });
+    if (hasReturned && matchMedia(NARROW).matches)
+      (this.element.querySelector('[aria-current]') ?? this.element).focus({ preventScroll: true });
     this.draw();
   }
 

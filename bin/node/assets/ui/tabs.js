@@ -11,11 +11,18 @@ export class Tabs {
   constructor(label, tabs, onChoose = (name) => this.select(name)) {
     this.tabs = tabs.map(({ name, text, content }) => ({
       name,
-      button: h('button', { type: 'button', role: 'tab', 'data-testid': `tab-${name}`, onclick: () => onChoose(name) }, text),
+      button: h(
+        'button',
+        { type: 'button', role: 'tab', 'data-testid': `tab-${name}`, onclick: () => onChoose(name) },
+        text,
+      ),
       panel: h('div', { class: 'tab-panel', role: 'tabpanel', 'aria-label': text }, ...content),
     }));
     /** @type {HTMLElement[]} */
-    this.elements = [h('div', { class: 'tabs', role: 'tablist', 'aria-label': label }, ...this.tabs.map(({ button }) => button)), ...this.tabs.map(({ panel }) => panel)];
+    this.elements = [
+      h('div', { class: 'tabs', role: 'tablist', 'aria-label': label }, ...this.tabs.map(({ button }) => button)),
+      ...this.tabs.map(({ panel }) => panel),
+    ];
     this.select();
   }
 

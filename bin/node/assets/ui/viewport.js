@@ -16,8 +16,13 @@ export function followVisualViewport() {
     const covered = document.documentElement.clientHeight - viewport.height;
     // Zooming in also shrinks the visual viewport, and must not change the layout.
     const hasKeyboard = covered > 1 && viewport.scale < 1.01;
-    const pixels = { top: viewport.offsetTop, height: viewport.height, bottom: Math.max(0, covered - viewport.offsetTop) };
-    for (const [name, value] of Object.entries(pixels)) style.setProperty(`--visible-${name}`, hasKeyboard ? `${value}px` : '');
+    const pixels = {
+      top: viewport.offsetTop,
+      height: viewport.height,
+      bottom: Math.max(0, covered - viewport.offsetTop),
+    };
+    for (const [name, value] of Object.entries(pixels))
+      style.setProperty(`--visible-${name}`, hasKeyboard ? `${value}px` : '');
   };
   for (const type of ['resize', 'scroll']) viewport.addEventListener(type, follow);
 }

@@ -27,7 +27,8 @@ export class PendingActions {
     this.isStarted = this.isQueued = true;
     this.loaded = this.loaded.then(async () => {
       this.isQueued = false;
-      this.items = (await app.api.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null))?.items.reverse() ?? this.items;
+      this.items =
+        (await app.api.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null))?.items.reverse() ?? this.items;
       app.tell();
     });
     return this.loaded;
@@ -35,20 +36,30 @@ export class PendingActions {
 
   /** @param {import('../../types/frames.js').Frame} frame */
   receive({ type, channel }) {
-    if (type === 'resync' || type === 'channel_deleted' || (type === 'channel' && (channel.member || this.app.team.is_mine))) this.load();
+    if (
+      type === 'resync' ||
+      type === 'channel_deleted' ||
+      (type === 'channel' && (channel.member || this.app.team.is_mine))
+    )
+      this.load();
     // A suspension, a demotion or a removal withdraws that person's pending changes.
     else if (['person', 'account', 'member'].includes(type) && this.items.length > 0) this.load();
   }
 
   /** @param {string} action @param {string} label */
   find(action, label) {
-    return this.items.find((item) => item.action === action && `#${item.channel}` === label && Date.parse(item.until) > this.app.clock.now());
+    return this.items.find(
+      (item) => item.action === action && `#${item.channel}` === label && Date.parse(item.until) > this.app.clock.now(),
+    );
   }
 
   /** Other people's actions that the user could undo, and has not marked as read. */
   get unread() {
     const { kept, store } = this.app;
-    return this.items.filter(({ id, by, may_undo }) => kept.is_there && may_undo && by !== store.me?.name && Number(id) > Number(kept.items.get(PENDING_READ) ?? 0));
+    return this.items.filter(
+      ({ id, by, may_undo }) =>
+        kept.is_there && may_undo && by !== store.me?.name && Number(id) > Number(kept.items.get(PENDING_READ) ?? 0),
+    );
   }
 
   markRead() {

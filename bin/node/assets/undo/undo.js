@@ -39,7 +39,8 @@ export async function consequences(app, permanent, delayed) {
   const periods = app.has_session && (await app.get('/v1/undo?limit=1').catch(() => null));
   if (!periods) return permanent;
   const until = Date.now() + periods.undo_within * 1_000;
-  const text = periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })} ${t('undo.where')}` : permanent;
+  const text =
+    periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })} ${t('undo.where')}` : permanent;
   return `${text} ${t('undo.erased', { time: date(until + periods.erase_within * 1_000) })}`;
 }
 
@@ -66,7 +67,13 @@ export class PendingList {
   /** @param {Pending[]} items */
   draw(items) {
     show(this.element, items.length > 0);
-    reconcile(this.element, items, (item) => JSON.stringify(item), (item) => this.card(item), () => {});
+    reconcile(
+      this.element,
+      items,
+      (item) => JSON.stringify(item),
+      (item) => this.card(item),
+      () => {},
+    );
   }
 
   /** @param {Pending} item */
@@ -77,8 +84,22 @@ export class PendingList {
       'li',
       { class: 'card scheduled', 'data-testid': 'pending-action' },
       h('p', {}, h('b', {}, describe(this.app, item))),
-      h('p', { class: 'muted' }, t('undo.until', { time: date(until) }), ' ', !isDeletion && `${t('undo.effective')} `, erasedBy && t('undo.erased', { time: date(erasedBy) })),
-      item.may_undo && h('div', { class: 'acts' }, button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () => undoAction(this.app, item, () => this.load()))),
+      h(
+        'p',
+        { class: 'muted' },
+        t('undo.until', { time: date(until) }),
+        ' ',
+        !isDeletion && `${t('undo.effective')} `,
+        erasedBy && t('undo.erased', { time: date(erasedBy) }),
+      ),
+      item.may_undo &&
+        h(
+          'div',
+          { class: 'acts' },
+          button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () =>
+            undoAction(this.app, item, () => this.load()),
+          ),
+        ),
     );
   }
 }
@@ -86,12 +107,17 @@ export class PendingList {
 /** @param {App} app @param {Pending} item */
 function describe(app, { action, by, channel, period, last_member_left: isAbandoned }) {
   const time = period === 0 ? t('undo.off') : kept(period);
-  return t(isAbandoned ? 'undo.action.leave' : `undo.action.${action}`, { by: visible(app.people.called(by)), channel: channel ? `#${visible(channel)}` : t('undo.private'), time });
+  return t(isAbandoned ? 'undo.action.leave' : `undo.action.${action}`, {
+    by: visible(app.people.called(by)),
+    channel: channel ? `#${visible(channel)}` : t('undo.private'),
+    time,
+  });
 }
 
 /** @param {App} app @param {Pending} item @param {() => Promise<void>} [reload] */
 export async function undoAction(app, { id, undo_joins: joins }, reload = () => app.pending.load()) {
-  if (joins && !(await confirm({ title: t('undo.restore'), text: t('undo.take_over'), act: t('undo.restore') }))) return;
+  if (joins && !(await confirm({ title: t('undo.restore'), text: t('undo.take_over'), act: t('undo.restore') })))
+    return;
   const send = async (/** @type {{name?: string}} */ body) => {
     await app.api.call('POST', `/v1/undo/${id}`, body);
     app.toast(t('undo.done'));
@@ -117,7 +143,13 @@ export class PendingNote {
     this.app = app;
     this.text = h('span');
     this.undo = h('button', { type: 'button', class: 'link', 'data-testid': 'undo-retention' }, t('undo.act'));
-    this.element = h('p', { class: 'guest-note', 'data-testid': 'pending-retention', hidden: true }, icon('clock', 16), this.text, this.undo);
+    this.element = h(
+      'p',
+      { class: 'guest-note', 'data-testid': 'pending-retention', hidden: true },
+      icon('clock', 16),
+      this.text,
+      this.undo,
+    );
   }
 
   /** @param {string} label */
@@ -134,11 +166,20 @@ export class UndoSetting {
   /** @param {App} app @param {(settings: {undo_within: number}) => unknown} save */
   constructor(app, save) {
     this.app = app;
-    this.select = h('select', { 'data-testid': 'undo-within', onchange: () => save({ undo_within: Number(this.select.value) }) });
+    this.select = h('select', {
+      'data-testid': 'undo-within',
+      onchange: () => save({ undo_within: Number(this.select.value) }),
+    });
     this.suggestion = h('p', { class: 'notice', 'data-testid': 'undo-suggestion' }, t('undo.suggestion'));
     this.pending = new PendingList(app);
     const label = h('span', {}, h('b', {}, t('undo.title')), h('small', { class: 'muted' }, t('undo.title.text')));
-    this.element = h('div', { class: 'stack', hidden: true }, h('label', { class: 'panel choice' }, label, this.select), this.suggestion, this.pending.element);
+    this.element = h(
+      'div',
+      { class: 'stack', hidden: true },
+      h('label', { class: 'panel choice' }, label, this.select),
+      this.suggestion,
+      this.pending.element,
+    );
   }
 
   /** @param {number | undefined} seconds absent until every node supports the setting */
@@ -146,7 +187,11 @@ export class UndoSetting {
     show(this.element, seconds !== undefined);
     if (seconds === undefined) return;
     const choices = [...new Set([...UNDO_CHOICES_S, seconds])].sort((one, other) => one - other);
-    this.select.replaceChildren(...choices.map((value) => h('option', { value, selected: value === seconds }, value === 0 ? t('undo.off') : within(value))));
+    this.select.replaceChildren(
+      ...choices.map((value) =>
+        h('option', { value, selected: value === seconds }, value === 0 ? t('undo.off') : within(value)),
+      ),
+    );
     set(this.select, 'disabled', this.app.team.role !== 'owner');
     show(this.suggestion, seconds === 0);
     this.pending.load();

@@ -45,6 +45,12 @@ export class Attention {
   isAttended(list) {
     if (!this.isPresent) return false;
     const { x, y, width, height } = list.getBoundingClientRect();
-    return height > 0 && document.elementsFromPoint(x + width / 2, y + height / 2).find((it) => it.matches(PANES))?.contains(list) === true;
+    return (
+      height > 0 &&
+      document
+        .elementsFromPoint(x + width / 2, y + height / 2)
+        .find((it) => it.matches(PANES))
+        ?.contains(list) === true
+    );
   }
 }

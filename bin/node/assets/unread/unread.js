@@ -25,7 +25,9 @@ export function threadCounts(app) {
     const conversation = app.store.conversation(thread.conversation);
     const isAllUrgent = isDirect(conversation) && !app.kept.isQuiet(conversation);
     counts.unread += 1;
-    counts.urgent += isAllUrgent ? Math.max(thread.mentions, thread.unread - alsoSent(conversation, thread)) : thread.mentions;
+    counts.urgent += isAllUrgent
+      ? Math.max(thread.mentions, thread.unread - alsoSent(conversation, thread))
+      : thread.mentions;
     counts.mentions += thread.mentions;
   }
   return counts;
@@ -38,7 +40,9 @@ export function threadCounts(app) {
  */
 function alsoSent({ messages, last }, { seq, read_upto }) {
   const known = last && last.seq !== messages.at(-1)?.seq ? [...messages, last] : messages;
-  return known.filter((message) => message.thread === seq && message.seq > read_upto && !message.thread_only && !message.deleted).length;
+  return known.filter(
+    (message) => message.thread === seq && message.seq > read_upto && !message.thread_only && !message.deleted,
+  ).length;
 }
 
 /**
@@ -139,7 +143,8 @@ export async function markAllRead(app) {
  * @param {App} app
  */
 export function activityCount(app) {
-  let count = threadCounts(app).mentions + app.activity.unread.length + app.pending.unread.length + app.scheduled.unread.length;
+  let count =
+    threadCounts(app).mentions + app.activity.unread.length + app.pending.unread.length + app.scheduled.unread.length;
   for (const { is_member, mentions } of app.store.conversations.values()) count += is_member ? mentions : 0;
   return count;
 }
@@ -150,5 +155,7 @@ export function activityCount(app) {
  * @param {import('../messages/conversation.js').Conversation} conversation
  */
 export function hasNews(app, conversation) {
-  return conversation.is_member && conversation.unread > 0 && (conversation.mentions > 0 || !app.kept.isQuiet(conversation));
+  return (
+    conversation.is_member && conversation.unread > 0 && (conversation.mentions > 0 || !app.kept.isQuiet(conversation))
+  );
 }

@@ -32,7 +32,10 @@ export class UnreadReply {
   open(card, label, message) {
     this.place = message ? { reply_to: message.id, thread_only: true } : {};
     this.composer.use(label, message && (message.thread ?? message.seq));
-    say(this.heading, message ? t('feed.unreads.thread', { name: visible(this.app.people.called(message.author ?? '')) }) : '');
+    say(
+      this.heading,
+      message ? t('feed.unreads.thread', { name: visible(this.app.people.called(message.author ?? '')) }) : '',
+    );
     card.append(this.composer.element);
     this.composer.input.focus();
     this.app.tell();

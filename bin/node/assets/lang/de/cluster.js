@@ -57,14 +57,18 @@ export const CLUSTER = {
   'part.drained': 'entlastet',
 
   'survives.none': 'hat keine Redundanz mehr',
-  'survives.any': { one: 'übersteht den Ausfall eines beliebigen Knotens', other: 'übersteht den Ausfall von {n} beliebigen Knoten' },
+  'survives.any': {
+    one: 'übersteht den Ausfall eines beliebigen Knotens',
+    other: 'übersteht den Ausfall von {n} beliebigen Knoten',
+  },
   'survives.of': 'übersteht den Ausfall von {nodes}',
   'survives.not': '{how}, aber nicht von {nodes}',
   'survives.or': ', oder von ',
   'nodes.one': 'Knoten {id}',
   'nodes.and': 'Knoten {first} und {last}',
   'nodes.or': 'Knoten {first} oder {last}',
-  'down.recover': 'der Chat ist nicht verfügbar: Der Datenträger von {nodes} ist ausgefallen. „chatctl cluster status“ zeigt die Schritte zur Wiederherstellung',
+  'down.recover':
+    'der Chat ist nicht verfügbar: Der Datenträger von {nodes} ist ausgefallen. „chatctl cluster status“ zeigt die Schritte zur Wiederherstellung',
   'down.start': 'der Chat ist nicht verfügbar: Starte {nodes}',
   'down.unreachable': 'der Chat ist nicht verfügbar: Dieser Knoten erreicht {nodes} nicht',
   'timeline.title': 'Verlauf',
@@ -77,7 +81,10 @@ export const CLUSTER = {
   'timeline.caught_up': 'Knoten {id} ist wieder auf dem neuesten Stand.',
   'timeline.quorum_lost': 'Der Chat ist ausgefallen: Knoten {id} erreicht zu wenige andere Knoten.',
   'timeline.quorum_restored': 'Der Chat läuft nach {time} wieder, mit Knoten {id} als Leader.',
-  'timeline.survived': { one: 'Knoten {last} ist ausgefallen, der Chat lief weiter.', other: 'Die Knoten {first} und {last} sind ausgefallen, der Chat lief weiter.' },
+  'timeline.survived': {
+    one: 'Knoten {last} ist ausgefallen, der Chat lief weiter.',
+    other: 'Die Knoten {first} und {last} sind ausgefallen, der Chat lief weiter.',
+  },
   'timeline.open': 'Verlauf anzeigen',
   'start.cluster': 'Ausfallsicherheit des Clusters ansehen',
   'start.cluster.text': 'Seine Knoten, die verkraftbaren Ausfälle und der Verlauf der Failover',
@@ -93,30 +100,38 @@ export const CLUSTER = {
   'links.down.refused': 'Handshake fehlgeschlagen',
 
   'remark.ready': 'Knoten {id} hat aufgeholt und wird in Kürze stimmberechtigt.',
-  'remark.learns': { one: 'Learner {id} liegt {n} Eintrag zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.', other: 'Learner {id} liegt {n} Einträge zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.' },
+  'remark.learns': {
+    one: 'Learner {id} liegt {n} Eintrag zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.',
+    other: 'Learner {id} liegt {n} Einträge zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.',
+  },
   'state.offline': 'Du bist offline. Deine Nachrichten werden gesendet, sobald du wieder online bist.',
 
   'state.more': '+ {n} weitere',
-  'finding.node_down': 'Knoten {id} ist ausgefallen. Starte ihn. Falls sein Host verloren ist, ersetze ihn von einem anderen Host aus.',
+  'finding.node_down':
+    'Knoten {id} ist ausgefallen. Starte ihn. Falls sein Host verloren ist, ersetze ihn von einem anderen Host aus.',
   'finding.link_down': 'Eine Verbindung zu Knoten {id} ist unterbrochen.',
   'finding.node_slow': 'Netzwerk oder Datenträger von Knoten {id} sind zu langsam.',
   'finding.node_drained': 'Knoten {id} ist entlastet und wird nicht Leader.',
   'finding.node_waiting': 'Knoten {id} läuft, gehört aber nicht zum Cluster.',
   'finding.two_nodes': 'Der Cluster braucht einen dritten Knoten.',
   'finding.node_too_old': 'Die Version auf Knoten {id} ist zu alt. Aktualisiere sie.',
-  'finding.level_too_low': 'Es kann nichts geschrieben werden, bis jeder Knoten aktualisiert ist und läuft oder entfernt wurde.',
+  'finding.level_too_low':
+    'Es kann nichts geschrieben werden, bis jeder Knoten aktualisiert ist und läuft oder entfernt wurde.',
   'finding.level_held': 'Neue Funktionen werden zurückgehalten.',
   'finding.address_changed': 'Eine Adresse in der node.toml von Knoten {id} weicht von der gespeicherten ab.',
   'finding.history_forked': 'Knoten {id} hat eine abweichende Historie, und ein Neustart hilft nicht.',
-  'finding.fork_unsalvaged': 'Der Host von Knoten {id} hat Nachrichten aus einem abweichenden Verlauf, die nicht exportiert wurden.',
+  'finding.fork_unsalvaged':
+    'Der Host von Knoten {id} hat Nachrichten aus einem abweichenden Verlauf, die nicht exportiert wurden.',
   'finding.old_data_kept': 'Auf dem Host von Knoten {id} liegen alte Daten, die noch gelöschte Nachrichten enthalten.',
-  'finding.disk_lost': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, ersetze ihn.',
+  'finding.disk_lost':
+    'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, ersetze ihn.',
   'finding.disk_low': 'Ein Datenträger ist fast voll.',
   'finding.disk_full': 'Ein Datenträger ist voll.',
   'finding.disk_stalled': 'Der Datenträger von Knoten {id} reagiert nicht.',
   'finding.log_damaged': 'Knoten {id} hat beschädigte Logeinträge. Die anderen Knoten reparieren sie.',
   'finding.content_damaged': 'Knoten {id} kann einige Nachrichten oder Dateien nicht lesen.',
-  'finding.checkpoint_failing': 'Checkpoints schlagen fehl. Nichts geht verloren, aber die Festplatten füllen sich, und gelöschte Nachrichten bleiben gespeichert.',
+  'finding.checkpoint_failing':
+    'Checkpoints schlagen fehl. Nichts geht verloren, aber die Festplatten füllen sich, und gelöschte Nachrichten bleiben gespeichert.',
   'finding.checkpoint_differs': 'Die Daten auf Knoten {id} weichen von einem anderen Knoten ab.',
   'finding.memory_low': 'Knoten {id} braucht mehr Arbeitsspeicher.',
   'finding.memory_throttled': 'Knoten {id} braucht ein höheres Speicherlimit (MemoryHigh).',
@@ -129,9 +144,11 @@ export const CLUSTER = {
   'finding.timestamps_frozen': 'Die Zeitstempel sind eingefroren.',
   'finding.retention_unconfirmed': 'Die automatische Löschung verzögert sich, bis du das Datum bestätigst.',
   'finding.retention_overdue': 'Die automatische Löschung ist nach einer Ausfallzeit überfällig. Bestätige das Datum.',
-  'finding.config_drift': 'Die Knoten haben unterschiedliche Einstellungen. Gleiche sie an und starte die geänderten Knoten neu.',
+  'finding.config_drift':
+    'Die Knoten haben unterschiedliche Einstellungen. Gleiche sie an und starte die geänderten Knoten neu.',
   'finding.seal_key_differs': 'Auf Knoten {id} fehlt der seal.key des Clusters.',
-  'finding.seal_key_missing': 'Kein Knoten hat den seal.key einiger Geheimnisse. Stelle ihn wieder her oder verwirf sie, falls er verloren ist.',
+  'finding.seal_key_missing':
+    'Kein Knoten hat den seal.key einiger Geheimnisse. Stelle ihn wieder her oder verwirf sie, falls er verloren ist.',
   'finding.certificate_expiring': 'Die Zertifikate von Knoten {id} laufen ab. Erneuere sie, sonst fällt der Chat aus.',
   'finding.certificate_unusable': 'Knoten {id} kann eine Zertifikats- oder Schlüsseldatei nicht verwenden.',
   'finding.public_certificate_due': 'Das öffentliche Zertifikat von Knoten {id} läuft innerhalb von 30 Tagen ab.',

@@ -20,5 +20,6 @@ export const COMMON = {
   'role.admin': 'Admin',
   'role.member': 'Mitglied',
 
-  'browser.old': 'Dieser Browser ist zu alt. Holdfast braucht Chrome oder Edge 116, Firefox 125, Safari 17.4 oder eine neuere Version.',
+  'browser.old':
+    'Dieser Browser ist zu alt. Holdfast braucht Chrome oder Edge 116, Firefox 125, Safari 17.4 oder eine neuere Version.',
 };

@@ -9,7 +9,8 @@ export const ERRORS = {
   'error.session_ended': 'Deine Sitzung wurde beendet.',
   'error.bad_credentials': 'Benutzername oder Passwort ist falsch.',
   'error.not_allowed': 'Du hast dafür keine Berechtigung.',
-  'error.name_invalid': 'Namen dürfen höchstens 32 Zeichen lang sein, nur a–z, 0–9, Punkte, Bindestriche und Unterstriche enthalten und müssen mit einem Buchstaben oder einer Ziffer beginnen.',
+  'error.name_invalid':
+    'Namen dürfen höchstens 32 Zeichen lang sein, nur a–z, 0–9, Punkte, Bindestriche und Unterstriche enthalten und müssen mit einem Buchstaben oder einer Ziffer beginnen.',
   'error.password_invalid': 'Das Passwort muss 8 bis 128 Zeichen lang sein.',
   'error.team_name_invalid': 'Der Teamname ist zu lang oder hat mehr als eine Zeile.',
   'error.topic_invalid': 'Das Thema ist zu lang oder enthält Steuerzeichen.',
@@ -26,14 +27,17 @@ export const ERRORS = {
   'error.not_a_member': 'Das können nur Mitglieder des Kanals.',
   'error.not_author': 'Nur der Autor kann diese Nachricht ändern.',
   'error.message_deleted': 'Diese Nachricht wurde gelöscht.',
-  'error.last_owner': 'Das Team braucht mindestens einen Eigentümer. Ernenne zuerst ein anderes Mitglied zum Eigentümer.',
+  'error.last_owner':
+    'Das Team braucht mindestens einen Eigentümer. Ernenne zuerst ein anderes Mitglied zum Eigentümer.',
   'error.account_suspended': 'Dieses Konto ist gesperrt. Wende dich an einen Admin.',
-  'error.reset_unknown': 'Dieser Link ist ungültig, abgelaufen, wurde bereits verwendet oder widerrufen. Fordere per E-Mail einen neuen an, oder frage einen Eigentümer.',
+  'error.reset_unknown':
+    'Dieser Link ist ungültig, abgelaufen, wurde bereits verwendet oder widerrufen. Fordere per E-Mail einen neuen an, oder frage einen Eigentümer.',
   'error.invite_invalid': 'Die Einladung hat zu viele Nutzungen, ist zu lange gültig oder enthält zu viele Kanäle.',
   'error.too_many_invites': 'Es gibt zu viele aktive Einladungen. Widerrufe eine davon.',
   'error.no_such_invite': 'Diese Einladung gibt es nicht mehr.',
   'error.not_runner': 'Das können nur Moderatoren des Kanals.',
-  'error.last_runner': 'Der Kanal braucht mindestens einen Moderator. Ernenne zuerst ein anderes Mitglied zum Moderator.',
+  'error.last_runner':
+    'Der Kanal braucht mindestens einen Moderator. Ernenne zuerst ein anderes Mitglied zum Moderator.',
   'error.channel_archived': 'Dieser Kanal ist archiviert.',
   'error.too_many_for_newcomers': 'Das Limit an Standardkanälen ist erreicht.',
   'error.preference_invalid': 'Diese Einstellung ist ungültig.',
@@ -64,22 +68,26 @@ export const ERRORS = {
   'error.files_full': 'Der Dateispeicher ist voll. Bitte einen Admin, Speicherplatz freizugeben.',
   'error.your_files_full': 'Du hast dein Speicherkontingent erreicht.',
   'error.too_many_uploads': 'Es laufen zu viele Uploads. Versuche es gleich noch einmal.',
-  'error.file_unreadable': 'Hochladen nicht möglich: Es ist ein Ordner, oder die Datei hat sich seit dem Anhängen geändert.',
+  'error.file_unreadable':
+    'Hochladen nicht möglich: Es ist ein Ordner, oder die Datei hat sich seit dem Anhängen geändert.',
   'error.file_not_whole': 'Ein Upload wurde nicht abgeschlossen. Hänge die Datei erneut an.',
   'error.not_a_picture': 'Dieses Bild ist zu groß oder hat ein nicht unterstütztes Format. Wähle ein anderes.',
   'error.no_such_emoji': 'Dieses Emoji wurde entfernt oder diesem Team noch nicht hinzugefügt.',
   'error.emoji_exists': 'Es gibt schon ein Emoji mit diesem Namen. Wähle einen anderen.',
   'error.too_many_emoji': 'Das Team hat sein Limit an Emoji erreicht. Entferne eines, das nicht verwendet wird.',
   'error.channel_quota': 'Du hast dein Limit an Kanälen erreicht. Bitte einen Eigentümer, einige davon zu löschen.',
-  'error.membership_quota': 'Du hast diese Person zu zu vielen Kanälen hinzugefügt. Bitte jemand anderen, sie hinzuzufügen.',
+  'error.membership_quota':
+    'Du hast diese Person zu zu vielen Kanälen hinzugefügt. Bitte jemand anderen, sie hinzuzufügen.',
   'error.invite_quota': 'Du hast zu viele aktive Einladungen. Widerrufe eine davon.',
   'error.emoji_quota': 'Du hast dein Limit an eigenen Emoji erreicht. Entferne eines davon.',
   'error.reaction_quota': 'Du hast zu viele Reaktionen zu dieser Nachricht hinzugefügt. Entferne eine davon.',
   'error.import_running': 'Ein anderer Import ist noch nicht beendet.',
   'error.no_such_import': 'Dieser Import läuft nicht.',
   'error.already_imported': 'Dieses Archiv wurde bereits importiert.',
-  'error.import_step_invalid': 'Bei einem Teil des Imports ist die Zeit, die Reihenfolge, der Absender oder die Unterhaltung ungültig.',
-  'error.conversation_locked': 'In diese Unterhaltung wird gerade ein Verlauf importiert. Versuche es nach dem Import erneut.',
+  'error.import_step_invalid':
+    'Bei einem Teil des Imports ist die Zeit, die Reihenfolge, der Absender oder die Unterhaltung ungültig.',
+  'error.conversation_locked':
+    'In diese Unterhaltung wird gerade ein Verlauf importiert. Versuche es nach dem Import erneut.',
   'error.no_such_reset': 'Für diese Person gibt es keinen aktiven Link zum Zurücksetzen des Passworts.',
   'error.session_required': 'Mit einem API-Token ist das nicht möglich. Melde dich mit deinem Passwort an.',
   'error.token_scope': 'Dieses Token hat dafür keine Berechtigung.',
@@ -91,33 +99,43 @@ export const ERRORS = {
   'error.too_many_bots': 'Das Limit an Bots ist erreicht. Lösche einen ungenutzten.',
   'error.bot_account': 'Ein Bot hat kein Passwort und kann weder Admin noch Eigentümer oder Moderator sein.',
   'error.manager_invalid': 'Nur Admins und Eigentümer, die nicht gesperrt sind, können einen Bot verwalten.',
-  'error.manager_absent': 'Ein Bot kann nur zusammen mit der Person, die ihn verwaltet, in einem privaten Kanal oder einer Gruppennachricht sein. Füge sie zuerst hinzu.',
+  'error.manager_absent':
+    'Ein Bot kann nur zusammen mit der Person, die ihn verwaltet, in einem privaten Kanal oder einer Gruppennachricht sein. Füge sie zuerst hinzu.',
   'error.no_such_hook': 'Dieser Webhook existiert nicht mehr.',
   'error.trigger_invalid': 'Das Auslösewort ist leer, zu lang oder enthält Leerzeichen.',
   'error.too_many_webhooks': 'Das Limit an ausgehenden Webhooks ist erreicht. Entferne einen ungenutzten.',
   'error.no_such_command': 'Dieser Slash-Befehl existiert nicht mehr.',
-  'error.bot_silent': 'Der Bot hat nicht geantwortet. Er ist vielleicht offline oder langsam. Prüfe das Ergebnis, bevor du es erneut versuchst.',
+  'error.bot_silent':
+    'Der Bot hat nicht geantwortet. Er ist vielleicht offline oder langsam. Prüfe das Ergebnis, bevor du es erneut versuchst.',
   'error.no_such_button': 'Diese Schaltfläche existiert nicht mehr. Der Bot hat seine Nachricht geändert.',
   'error.command_exists': 'Der Bot eines anderen Admins hat diesen Slash-Befehl bereits. Wähle einen anderen Namen.',
   'error.command_invalid': 'Die Beschreibung ist zu lang oder hat mehr als eine Zeile.',
   'error.too_many_commands': 'Das Limit an Slash-Befehlen ist erreicht. Entferne einen ungenutzten.',
   'error.command_failed': 'Ursache: {said}',
   'error.url_not_allowed': 'Diese URL ist nicht erlaubt: {said}',
-  'error.no_seal_key': 'Diesem Knoten fehlt seal.key, daher kann er Geheimnisse weder speichern noch lesen. Wende dich an den Betreiber des Servers.',
+  'error.no_seal_key':
+    'Diesem Knoten fehlt seal.key, daher kann er Geheimnisse weder speichern noch lesen. Wende dich an den Betreiber des Servers.',
   'error.second_factor_required': 'Gib den Code aus deiner Authenticator-App oder einen Wiederherstellungscode ein.',
-  'error.second_factor_invalid': 'Dieser Code ist falsch oder wurde bereits verwendet. Warte auf den nächsten und prüfe die Uhr deines Geräts.',
-  'error.second_factor_locked': 'Zu viele falsche Codes. Versuche es später noch einmal oder verwende einen Wiederherstellungscode. Details: {said}',
+  'error.second_factor_invalid':
+    'Dieser Code ist falsch oder wurde bereits verwendet. Warte auf den nächsten und prüfe die Uhr deines Geräts.',
+  'error.second_factor_locked':
+    'Zu viele falsche Codes. Versuche es später noch einmal oder verwende einen Wiederherstellungscode. Details: {said}',
   'error.enrollment_required': 'Richte zuerst die Zwei-Faktor-Authentifizierung für dein eigenes Konto ein.',
   'error.no_second_factor': 'Dieses Konto verwendet keine Zwei-Faktor-Authentifizierung.',
   'error.no_enrollment': 'Diese Einrichtung ist nicht mehr gültig. Starte sie neu.',
-  'error.second_factor_mandatory': 'Dein Team verlangt die Zwei-Faktor-Authentifizierung, daher kannst du sie nicht deaktivieren.',
+  'error.second_factor_mandatory':
+    'Dein Team verlangt die Zwei-Faktor-Authentifizierung, daher kannst du sie nicht deaktivieren.',
   'error.password_login_disabled': 'Dein Team hat Passwörter deaktiviert. Verwende Single Sign-on.',
-  'error.sso_account_unknown': 'Mit dieser Identität ist hier kein Konto verknüpft. Melde dich mit deinem Passwort an und verknüpfe sie in den Kontoeinstellungen, oder bitte einen Admin um eine Einladung.',
+  'error.sso_account_unknown':
+    'Mit dieser Identität ist hier kein Konto verknüpft. Melde dich mit deinem Passwort an und verknüpfe sie in den Kontoeinstellungen, oder bitte einen Admin um eine Einladung.',
   'error.identity_taken': 'Diese Identität ist mit einem anderen Konto verknüpft.',
-  'error.identity_taken.detail': 'Diese Identität ist mit {term} verknüpft. Ist das dein richtiges Konto, melde dich ohne diesen Link an. Bitte sonst einen Eigentümer um einen neuen Link, der erst nach der Sperrung jenes Kontos erstellt werden darf. Gehört es einem Admin oder Eigentümer, muss ein Eigentümer es zuerst zum Mitglied machen.',
-  'error.identity_mismatch': 'Du hast dich beim Anbieter mit einer Identität angemeldet, die nicht mit diesem Konto verknüpft ist.',
+  'error.identity_taken.detail':
+    'Diese Identität ist mit {term} verknüpft. Ist das dein richtiges Konto, melde dich ohne diesen Link an. Bitte sonst einen Eigentümer um einen neuen Link, der erst nach der Sperrung jenes Kontos erstellt werden darf. Gehört es einem Admin oder Eigentümer, muss ein Eigentümer es zuerst zum Mitglied machen.',
+  'error.identity_mismatch':
+    'Du hast dich beim Anbieter mit einer Identität angemeldet, die nicht mit diesem Konto verknüpft ist.',
   'error.no_such_identity': 'Dieses Konto ist nicht mit dem Single-Sign-on-Anbieter verknüpft.',
-  'error.password_required': 'Ein Konto braucht ein Passwort, um Eigentümer zu werden oder auf Single Sign-on zu verzichten.',
+  'error.password_required':
+    'Ein Konto braucht ein Passwort, um Eigentümer zu werden oder auf Single Sign-on zu verzichten.',
   'error.confirmation_required': 'Bestätige zuerst deine Identität.',
   'error.sso_group_invalid': 'Der Gruppenname ist zu lang oder hat mehr als eine Zeile.',
   'error.sso_not_configured': 'Auf diesem Server ist kein Single Sign-on eingerichtet.',
@@ -125,12 +143,15 @@ export const ERRORS = {
   'error.sso_failed': 'Single Sign-on ist fehlgeschlagen. Versuche es noch einmal. Details: {said}',
   'error.sso_denied': 'Die Anmeldung wurde abgebrochen oder vom Anbieter abgelehnt.',
   'error.sso_provider_error': 'Der Single-Sign-on-Anbieter hat einen Fehler gemeldet: {said}',
-  'error.sso_not_started': 'Diese Anmeldung wurde nicht in diesem Tab gestartet oder ist bereits abgeschlossen. Versuche es noch einmal.',
-  'error.sso_interrupted': 'Die Verbindung wurde vor dem Abschluss der Anmeldung unterbrochen. Versuche es noch einmal.',
+  'error.sso_not_started':
+    'Diese Anmeldung wurde nicht in diesem Tab gestartet oder ist bereits abgeschlossen. Versuche es noch einmal.',
+  'error.sso_interrupted':
+    'Die Verbindung wurde vor dem Abschluss der Anmeldung unterbrochen. Versuche es noch einmal.',
   'error.sso_other_origin': 'Single Sign-on funktioniert nur unter der Hauptadresse des Teams: {said}',
   'error.sso_no_storage': 'Single Sign-on benötigt Websitedaten. Erlaube sie in den Einstellungen deines Browsers.',
   'error.check_code_wrong': 'Dieser Code passt nicht zum Link. Vergleiche ihn mit deinem Terminal.',
-  'error.push_disabled': 'Push-Benachrichtigungen sind für dieses Team deaktiviert. Ein Eigentümer kann sie aktivieren.',
+  'error.push_disabled':
+    'Push-Benachrichtigungen sind für dieses Team deaktiviert. Ein Eigentümer kann sie aktivieren.',
   'error.too_many_devices': 'Du hast zu viele Geräte mit Push-Benachrichtigungen. Entferne ein ungenutztes.',
   'error.no_such_device': 'Dieses Gerät erhält keine Push-Benachrichtigungen mehr.',
   'error.push_failed': 'Die Benachrichtigung konnte nicht zugestellt werden. Details: {said}',
@@ -143,11 +164,15 @@ export const ERRORS = {
   'error.draining': 'Dieser Knoten wird heruntergefahren.',
   'error.not_ready': 'Dieser Knoten startet noch.',
   'error.unavailable': 'Der Dienst ist vorübergehend nicht verfügbar. Versuche es gleich noch einmal.',
-  'error.disk_full': 'Die Server haben keinen Speicherplatz mehr. Bis Inhalte gelöscht werden oder Platz frei wird, kann nichts Neues gespeichert werden.',
-  'error.disk_full.host': 'Die Server haben keinen Speicherplatz mehr, und das Löschen von Inhalten hilft nicht. Auf Knoten {node} müssen {size} freigegeben werden.',
-  'error.disk_quota': 'Der Speicherplatz der Server ist knapp, und dein Anteil für heute ist aufgebraucht. Bitte einen Eigentümer, Platz freizugeben.',
+  'error.disk_full':
+    'Die Server haben keinen Speicherplatz mehr. Bis Inhalte gelöscht werden oder Platz frei wird, kann nichts Neues gespeichert werden.',
+  'error.disk_full.host':
+    'Die Server haben keinen Speicherplatz mehr, und das Löschen von Inhalten hilft nicht. Auf Knoten {node} müssen {size} freigegeben werden.',
+  'error.disk_quota':
+    'Der Speicherplatz der Server ist knapp, und dein Anteil für heute ist aufgebraucht. Bitte einen Eigentümer, Platz freizugeben.',
   'error.too_few_copies': 'Es laufen zu wenige Knoten. Bis ein weiterer startet, kann nichts gespeichert werden.',
-  'error.upgrade_under_way': 'Das ist erst verfügbar, wenn alle Knoten aktualisiert sind und ein angehaltenes Feature-Level freigegeben ist (chatctl cluster release-level).',
+  'error.upgrade_under_way':
+    'Das ist erst verfügbar, wenn alle Knoten aktualisiert sind und ein angehaltenes Feature-Level freigegeben ist (chatctl cluster release-level).',
   'error.outcome_unknown': 'Zeitüberschreitung. Es ist unklar, ob die Anfrage ausgeführt wurde.',
   'error.foreign_origin': 'Diese Adresse passt nicht zum Knoten, oder ein Proxy davor ändert sie: {said}',
   'error.unknown_host': 'Dieser Knoten akzeptiert diesen Hostnamen nicht. Verwende eine andere Adresse des Clusters.',

@@ -2,7 +2,8 @@
 
 export const GUESTS = {
   'role.guest': 'Gast',
-  'team.role.guest': 'Gäste sehen nur ihre eigenen Unterhaltungen und die Personen darin. Sie verlieren ihre API-Tokens und Moderationsrechte.',
+  'team.role.guest':
+    'Gäste sehen nur ihre eigenen Unterhaltungen und die Personen darin. Sie verlieren ihre API-Tokens und Moderationsrechte.',
   'guest.no_channels': 'Du bist in keinem Kanal. Ein Mitglied muss dich zu einem hinzufügen.',
   'guest.tag': 'GAST',
   'guest.in_channel': 'In diesem Kanal sind Gäste',
@@ -27,7 +28,8 @@ export const GUESTS = {
   'invite.way.link': 'Link',
   'invite.way.email': 'E-Mail',
   'invite.to': 'E-Mail-Adressen',
-  'invite.to.note': 'Füge bis zu 200 Adressen ein, getrennt durch Kommas oder Zeilenumbrüche, oder eine Tabelle mit Kopfzeile.',
+  'invite.to.note':
+    'Füge bis zu 200 Adressen ein, getrennt durch Kommas oder Zeilenumbrüche, oder eine Tabelle mit Kopfzeile.',
   'invite.send': 'Einladungen senden',
   'invite.queued': 'Eingeladen',
   'invite.skipped.deactivated': 'Übersprungen: deaktiviert',
@@ -40,7 +42,8 @@ export const GUESTS = {
   'email.address': 'E-Mail-Adresse',
   'email.of_directory': '{email} (aus dem Firmenkonto)',
   'email.directory': 'Benachrichtigungen gehen an {email} aus deinem Firmenkonto.',
-  'email.address.text': 'Für Benachrichtigungen und zum Zurücksetzen des Passworts. Nur du, Eigentümer und Admins sehen sie.',
+  'email.address.text':
+    'Für Benachrichtigungen und zum Zurücksetzen des Passworts. Nur du, Eigentümer und Admins sehen sie.',
   'email.none': 'Keine bestätigte Adresse',
   'email.show': 'E-Mail-Adresse anzeigen',
   'email.add': 'Hinzufügen',
@@ -50,14 +53,17 @@ export const GUESTS = {
   'email.pending': 'Bestätigung ausstehend. Öffne den Link, der an {email} gesendet wurde.',
   'email.remove': 'Entfernen',
   'email.remove.ask': 'E-Mail-Adresse entfernen?',
-  'email.remove.text': 'Du erhältst keine E-Mail-Benachrichtigungen mehr und kannst dein Passwort nicht mehr selbst zurücksetzen.',
+  'email.remove.text':
+    'Du erhältst keine E-Mail-Benachrichtigungen mehr und kannst dein Passwort nicht mehr selbst zurücksetzen.',
   'email.notifications': 'E-Mail-Benachrichtigungen',
   'email.notifications.text': 'Für ungelesene Erwähnungen und Direktnachrichten. Höchstens eine E-Mail pro Stunde.',
   'email.notifications.none': 'Füge zuerst im Profil eine E-Mail-Adresse hinzu und bestätige sie.',
   'email.language': 'Gilt für diesen Browser und für deine E-Mails.',
-  'email.reset.text': 'Gib die E-Mail-Adresse deines Kontos ein. Falls es keine hat, bitte einen Eigentümer um einen Link zum Zurücksetzen.',
+  'email.reset.text':
+    'Gib die E-Mail-Adresse deines Kontos ein. Falls es keine hat, bitte einen Eigentümer um einen Link zum Zurücksetzen.',
   'email.reset.act': 'Link senden',
-  'email.reset.done': 'Wenn {email} zu einem Konto gehört, ist ein Link unterwegs. Er ist 24 Stunden gültig. Konten mit Single Sign-on erhalten keinen Link.',
+  'email.reset.done':
+    'Wenn {email} zu einem Konto gehört, ist ein Link unterwegs. Er ist 24 Stunden gültig. Konten mit Single Sign-on erhalten keinen Link.',
   'email.check': 'Sieh in deinem Posteingang nach',
   'email.claim': 'Per E-Mail senden',
   'email.claim.text': 'Wer dieses Postfach lesen kann, kann das Konto {name} übernehmen.',
@@ -68,13 +74,16 @@ export const GUESTS = {
   'email.link.confirm-email.act': 'Bestätigen',
   'email.link.confirm-email.done': 'Deine E-Mail-Adresse ist bestätigt.',
   'email.link.unsubscribe': 'E-Mails abbestellen',
-  'email.link.unsubscribe.text': 'Du erhältst dann keine E-Mails mehr zu ungelesenen Erwähnungen und Direktnachrichten.',
+  'email.link.unsubscribe.text':
+    'Du erhältst dann keine E-Mails mehr zu ungelesenen Erwähnungen und Direktnachrichten.',
   'email.link.unsubscribe.act': 'Abbestellen',
-  'email.link.unsubscribe.done': 'E-Mail-Benachrichtigungen sind deaktiviert. Du kannst sie in den Kontoeinstellungen wieder aktivieren.',
+  'email.link.unsubscribe.done':
+    'E-Mail-Benachrichtigungen sind deaktiviert. Du kannst sie in den Kontoeinstellungen wieder aktivieren.',
 
   'policy.mail': 'E-Mail',
   'policy.email': 'E-Mails senden',
-  'policy.email.text': 'Einladungen, Links zum Zurücksetzen von Passwörtern und Benachrichtigungen. Solange dies aus ist, etwa nach einer Wiederherstellung, warten die Links.',
+  'policy.email.text':
+    'Einladungen, Links zum Zurücksetzen von Passwörtern und Benachrichtigungen. Solange dies aus ist, etwa nach einer Wiederherstellung, warten die Links.',
   'policy.email_text': 'Nachrichtentext in E-Mails anzeigen',
   'policy.email_text.text': 'Mailserver können ihn lesen, und er bleibt im Postfach, wenn die Nachricht gelöscht wird.',
   'relay.title': 'Mailserver',
@@ -94,10 +103,13 @@ export const GUESTS = {
   'audit.email_text.off': '{by} hat Nachrichtentext in E-Mails deaktiviert',
 
   'error.not_for_guests': 'Gäste können das nicht. Wende dich an ein Teammitglied.',
-  'error.registration_open': 'Solange sich alle registrieren können, könnte ein Gast Mitglied werden. Wähle für Gäste in den Team-Einstellungen „Nur mit Einladung“. Um die Registrierung zu öffnen, sperre oder befördere zuerst alle Gäste und widerrufe ihre Einladungen.',
-  'error.sso_signup_open': 'Solange sich alle beim Single-Sign-on-Anbieter registrieren können, könnte ein Gast Mitglied werden. Beschränke das für Gäste in den Team-Einstellungen auf eine Gruppe. Um alle zuzulassen, sperre oder befördere zuerst alle Gäste und widerrufe ihre Einladungen.',
+  'error.registration_open':
+    'Solange sich alle registrieren können, könnte ein Gast Mitglied werden. Wähle für Gäste in den Team-Einstellungen „Nur mit Einladung“. Um die Registrierung zu öffnen, sperre oder befördere zuerst alle Gäste und widerrufe ihre Einladungen.',
+  'error.sso_signup_open':
+    'Solange sich alle beim Single-Sign-on-Anbieter registrieren können, könnte ein Gast Mitglied werden. Beschränke das für Gäste in den Team-Einstellungen auf eine Gruppe. Um alle zuzulassen, sperre oder befördere zuerst alle Gäste und widerrufe ihre Einladungen.',
   'error.guest_invite_invalid': 'Wähle mindestens einen Kanal für den Gast.',
-  'error.invite_for_members': 'Diese Einladung ist für Mitglieder. Bitte einen Admin um eine Gasteinladung oder einen Eigentümer, dich zum Mitglied zu machen.',
+  'error.invite_for_members':
+    'Diese Einladung ist für Mitglieder. Bitte einen Admin um eine Gasteinladung oder einen Eigentümer, dich zum Mitglied zu machen.',
   'error.not_a_guest': 'Nur Gäste haben ein Enddatum.',
   'error.guest_account': 'Ein Gast kann nicht moderieren. Wähle ein Mitglied.',
   'error.guest_ended': 'Dieser Gastzugang ist abgelaufen. Ändere oder entferne zuerst das Enddatum.',
@@ -105,11 +117,14 @@ export const GUESTS = {
   'error.email_invalid': 'Das ist keine gültige E-Mail-Adresse.',
   'error.email_taken': 'Diese Adresse gehört bereits zu einem Konto.',
   'error.too_many_mails': 'Heute wurden zu viele E-Mails gesendet. Versuche es morgen noch einmal.',
-  'error.mail_queue_full': 'Zu viele versendete Links sind aktiv. Warte, bis einige ablaufen, oder teile selbst einen Link.',
-  'error.email_link_unknown': 'Dieser Link ist ungültig, verwendet oder abgelaufen, oder er gehört zu einem anderen Konto.',
+  'error.mail_queue_full':
+    'Zu viele versendete Links sind aktiv. Warte, bis einige ablaufen, oder teile selbst einen Link.',
+  'error.email_link_unknown':
+    'Dieser Link ist ungültig, verwendet oder abgelaufen, oder er gehört zu einem anderen Konto.',
   'error.no_email': 'Füge zuerst eine E-Mail-Adresse hinzu und bestätige sie.',
   'error.not_claimable': 'Dieses Konto ist bereits aktiviert, gesperrt oder nicht importiert.',
   'error.email_not_configured': 'E-Mail ist auf diesem Server nicht eingerichtet.',
   'error.email_failed': 'Die E-Mail konnte nicht gesendet werden: {said}',
-  'error.sso_refused': 'Der Single-Sign-on-Anbieter akzeptiert dieses Konto nicht mehr. Melde dich per Single Sign-on an oder wende dich an einen Admin.',
+  'error.sso_refused':
+    'Der Single-Sign-on-Anbieter akzeptiert dieses Konto nicht mehr. Melde dich per Single Sign-on an oder wende dich an einen Admin.',
 };

@@ -3,7 +3,8 @@
 export const INTEGRATIONS = {
   'bot.tag': 'BOT',
   'bot.title': 'Bots',
-  'bot.title.text': 'Ein Bot ist ein Konto für ein Programm. Du fügst ihn wie jedes andere Mitglied zu einem Kanal hinzu.',
+  'bot.title.text':
+    'Ein Bot ist ein Konto für ein Programm. Du fügst ihn wie jedes andere Mitglied zu einem Kanal hinzu.',
   'bot.create': 'Bot erstellen',
   'bot.name': 'Benutzername',
   'bot.display_name': 'Anzeigename (optional)',
@@ -11,11 +12,13 @@ export const INTEGRATIONS = {
   'bot.unmanaged': 'Wird von niemandem verwaltet',
   'bot.suspend.text': 'Seine Tokens, Webhooks und Slash-Befehle funktionieren nicht, bis du ihn entsperrst.',
   'bot.delete.ask': '{name} löschen?',
-  'bot.delete.text': 'Seine Tokens, Webhooks und Slash-Befehle werden ebenfalls gelöscht. Seine Nachrichten bleiben erhalten. Das lässt sich nicht rückgängig machen.',
+  'bot.delete.text':
+    'Seine Tokens, Webhooks und Slash-Befehle werden ebenfalls gelöscht. Seine Nachrichten bleiben erhalten. Das lässt sich nicht rückgängig machen.',
   'bot.transfer': 'Übertragen',
   'bot.transfer.title': '{name} übertragen',
   'bot.transfer.to': 'Künftig verwaltet von',
-  'bot.transfer.text': 'Die API-Tokens, der ausgehende Webhook und die Slash-Befehle des Bots werden widerrufen. Er verlässt private Kanäle, in denen diese Person nicht Mitglied ist.',
+  'bot.transfer.text':
+    'Die API-Tokens, der ausgehende Webhook und die Slash-Befehle des Bots werden widerrufen. Er verlässt private Kanäle, in denen diese Person nicht Mitglied ist.',
   'bot.transfer.nobody': 'Es gibt keinen anderen Admin oder Eigentümer, der diesen Bot übernehmen kann.',
 
   'team.integrations': 'Integrationen',
@@ -27,7 +30,8 @@ export const INTEGRATIONS = {
   'secret.done': 'Fertig',
 
   'token.title': 'API-Tokens',
-  'token.title.text': 'Mit einem Token kann ein Skript dein Konto ohne dein Passwort verwenden. Das Team kann es damit nicht verwalten.',
+  'token.title.text':
+    'Mit einem Token kann ein Skript dein Konto ohne dein Passwort verwenden. Das Team kann es damit nicht verwalten.',
   'token.create': 'Token erstellen',
   'token.label': 'Bezeichnung',
   'token.scope': 'Berechtigung',
@@ -43,7 +47,8 @@ export const INTEGRATIONS = {
   'token.revoke.text': 'Programme, die dieses Token verwenden, verlieren sofort den Zugriff.',
 
   'hook.title': 'Eingehende Webhooks',
-  'hook.title.text': 'Jedes Tool, das Nachrichten an Slack senden kann, kann sie über eine Webhook-URL auch an einen Kanal senden.',
+  'hook.title.text':
+    'Jedes Tool, das Nachrichten an Slack senden kann, kann sie über eine Webhook-URL auch an einen Kanal senden.',
   'hook.create': 'Eingehenden Webhook erstellen',
   'hook.channel': 'Kanal',
   'hook.bot': 'Senden als',
@@ -103,11 +108,13 @@ export const INTEGRATIONS = {
   'ephemeral.in_thread': '{name} hat dir in einem Thread in {place} privat geantwortet.',
 
   'assistant.title': 'KI-Assistenten',
-  'assistant.title.text': 'Ein Assistent, der MCP unterstützt, kann deine Unterhaltungen lesen und durchsuchen. Um ihn zu trennen, widerrufe sein API-Token.',
+  'assistant.title.text':
+    'Ein Assistent, der MCP unterstützt, kann deine Unterhaltungen lesen und durchsuchen. Um ihn zu trennen, widerrufe sein API-Token.',
   'assistant.connect': 'Assistenten verbinden',
   'assistant.label': 'KI-Assistent',
   'assistant.scope.text': 'Mit Schreibzugriff kann er in deinem Namen Nachrichten senden.',
-  'assistant.warning': 'Der Anbieter des Assistenten erhält alles, was dieser liest, auch private Kanäle und Direktnachrichten.',
+  'assistant.warning':
+    'Der Anbieter des Assistenten erhält alles, was dieser liest, auch private Kanäle und Direktnachrichten.',
   'assistant.url': 'Server-URL',
   'assistant.configuration': 'Client-Konfiguration',
   'assistant.oauth': 'Gehostete Assistenten, die OAuth voraussetzen, können sich nicht verbinden.',
@@ -115,7 +122,8 @@ export const INTEGRATIONS = {
   'slack.connect': 'Slack-Bot verbinden',
   'slack.token': 'Slack-Bot',
   'slack.settings': 'Umgebungsvariablen',
-  'slack.warning': 'Eine Bibliothek, die diese URL nicht verwendet, sendet das Token an Slack. Bolt für JavaScript liest SLACK_API_URL. Bei anderen Bibliotheken legst du die URL im Code fest.',
+  'slack.warning':
+    'Eine Bibliothek, die diese URL nicht verwendet, sendet das Token an Slack. Bolt für JavaScript liest SLACK_API_URL. Bei anderen Bibliotheken legst du die URL im Code fest.',
   'slack.methods': 'Nicht unterstützte Slack-Methoden',
   'slack.methods.text': 'Der Bot hat diese Methoden aufgerufen und einen Fehler erhalten.',
 

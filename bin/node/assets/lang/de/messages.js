@@ -132,12 +132,14 @@ export const MESSAGES = {
   'delete.me.act': 'Für mich löschen',
   'leave.ask': '{name} verlassen?',
   'leave.text': 'Du erhältst keine Nachrichten mehr aus diesem Kanal. Ist er öffentlich, kannst du wieder beitreten.',
-  'leave.last': 'Du bist das letzte Mitglied. Wenn du gehst, wird dieser private Kanal mit allen Nachrichten und Dateien dauerhaft gelöscht.',
+  'leave.last':
+    'Du bist das letzte Mitglied. Wenn du gehst, wird dieser private Kanal mit allen Nachrichten und Dateien dauerhaft gelöscht.',
   'leave.act': 'Verlassen',
 
   'write.send': 'Senden',
   'write.editing': 'Nachricht bearbeiten',
-  'write.editing.files': 'Zu einer gesendeten Nachricht lässt sich keine Datei hinzufügen. Beende das Bearbeiten und hänge sie an eine neue an.',
+  'write.editing.files':
+    'Zu einer gesendeten Nachricht lässt sich keine Datei hinzufügen. Beende das Bearbeiten und hänge sie an eine neue an.',
   'write.cancel': 'Bearbeiten abbrechen',
   'write.to': 'Nachricht an {name}',
   'write.hints': 'Vorschläge',
@@ -191,7 +193,8 @@ export const MESSAGES = {
   'read.one': 'Als gelesen markieren',
   'read.all': 'Alle als gelesen markieren',
   'feed.threads': 'Threads',
-  'feed.threads.none': 'Noch keine Threads. Du folgst einem Thread, wenn du ihn beginnst, darin antwortest oder erwähnt wirst.',
+  'feed.threads.none':
+    'Noch keine Threads. Du folgst einem Thread, wenn du ihn beginnst, darin antwortest oder erwähnt wirst.',
   'feed.activity': 'Aktivität',
   'feed.activity.none': 'Du wurdest noch nicht erwähnt.',
   'feed.new': 'Neu',
@@ -204,8 +207,12 @@ export const MESSAGES = {
   'typing.several': 'Mehrere Personen schreiben …',
   'outbox.full': 'Es warten bereits {n} Nachrichten auf den Versand.',
   'outbox.failed': { one: '{n} Nachricht nicht gesendet', other: '{n} Nachrichten nicht gesendet' },
-  'offline.history': 'Nachrichten werden nicht auf diesem Gerät gespeichert und erscheinen, sobald die Verbindung wieder steht.',
-  'offline.unsent': { one: 'Deine ungesendete Nachricht ist gespeichert und wird gesendet, sobald diese Seite verbunden ist.', other: 'Deine {n} ungesendeten Nachrichten sind gespeichert und werden gesendet, sobald diese Seite verbunden ist.' },
+  'offline.history':
+    'Nachrichten werden nicht auf diesem Gerät gespeichert und erscheinen, sobald die Verbindung wieder steht.',
+  'offline.unsent': {
+    one: 'Deine ungesendete Nachricht ist gespeichert und wird gesendet, sobald diese Seite verbunden ist.',
+    other: 'Deine {n} ungesendeten Nachrichten sind gespeichert und werden gesendet, sobald diese Seite verbunden ist.',
+  },
   'talk.offline': 'Diese Unterhaltung wird geladen, sobald die Verbindung wieder steht. Du kannst schon schreiben.',
   'message.rewrite': 'Bearbeiten',
   'message.forward': 'Weiterleiten',
@@ -215,7 +222,8 @@ export const MESSAGES = {
   'forward.comment': 'Kommentar (optional)',
   'forward.private': 'Gesendet wird ein Link. Die Nachricht sieht nur, wer das Original lesen darf.',
   'group.add': '{name} hinzufügen?',
-  'group.add.text': 'Wenn du {name} zu dieser Unterhaltung hinzufügst, wird der gesamte Verlauf sichtbar. Eine neue Gruppe beginnt leer.',
+  'group.add.text':
+    'Wenn du {name} zu dieser Unterhaltung hinzufügst, wird der gesamte Verlauf sichtbar. Eine neue Gruppe beginnt leer.',
   'group.add.pair': 'Damit startest du eine Gruppe mit {name}. Eure Direktnachrichten bleiben privat.',
   'group.add.act': 'Neue Gruppe starten',
   'group.add.history': 'Hinzufügen und Verlauf teilen',
@@ -238,7 +246,8 @@ export const MESSAGES = {
   'start.push.done': 'Push ist für das Team aktiviert. Alle können es jetzt in ihren Kontoeinstellungen einschalten.',
   'start.import': 'Aus Slack oder Mattermost importieren',
   'start.import.text': 'Übernimm Personen, Kanäle und Verlauf, am besten vor dem Einladen',
-  'start.import.how': 'Exportiere deinen Workspace und melde dich mit diesem Konto in chatctl an. Für Mattermost schreibst du „mattermost“ statt „slack“.',
+  'start.import.how':
+    'Exportiere deinen Workspace und melde dich mit diesem Konto in chatctl an. Für Mattermost schreibst du „mattermost“ statt „slack“.',
   'start.import.check': '1. Vorschau des Imports ansehen',
   'start.import.run': '2. Importieren',
   'start.import.claim': '3. Allen den Link zu ihrem Konto senden',
@@ -252,7 +261,8 @@ export const MESSAGES = {
   'write.emphasis': 'Hier ist *ein Stern* kursiv. Schreibe **fett** und ~~durchgestrichen~~ mit zwei Zeichen.',
   'error.file_not_stored': 'Dieser Browser konnte die Datei nicht bis zum Hochladen speichern. Hänge sie erneut an.',
   'write.outsider': 'nicht in diesem Kanal',
-  'forward.guests': 'Gäste können das Original nur lesen, wenn sie in dessen Kanal sind. Sonst sehen sie nur einen Link.',
+  'forward.guests':
+    'Gäste können das Original nur lesen, wenn sie in dessen Kanal sind. Sonst sehen sie nur einen Link.',
   'call.start': 'Anruf starten',
   'call.text': 'Das sendet einen Link zu einem neuen Raum. Alle, die den Link haben, können teilnehmen.',
   'call.post': 'Link senden',
@@ -267,7 +277,8 @@ export const MESSAGES = {
   'broadcast.ask': '{n} Personen benachrichtigen?',
   'broadcast.text': 'Diese Nachricht erwähnt alle in {name}.',
   'poll.edit': 'Optionen mit Stimmen ändern?',
-  'poll.edit.text': 'Es gibt Stimmen für: {options}. Eine Stimme bleibt bei ihrer Nummer. Sie zählt für die Option mit dieser Nummer oder wird sonst zu einer gewöhnlichen Reaktion.',
+  'poll.edit.text':
+    'Es gibt Stimmen für: {options}. Eine Stimme bleibt bei ihrer Nummer. Sie zählt für die Option mit dieser Nummer oder wird sonst zu einer gewöhnlichen Reaktion.',
   'poll.edit.act': 'Trotzdem speichern',
   'builtin.poll': 'Umfrage mit 2 bis 10 Optionen starten: /poll Mittagessen? | Pizza | Salat',
   'notify.reset': 'Auf Standard zurücksetzen',

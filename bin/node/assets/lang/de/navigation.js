@@ -15,7 +15,8 @@ export const NAVIGATION = {
   'feed.filter.all': 'Alle',
   'feed.filter.mentions': 'Erwähnungen',
   'feed.filter.keywords': 'Schlüsselwörter',
-  'feed.keywords.none': 'Keine Nachricht der letzten 14 Tage enthält eines deiner Schlüsselwörter. Du kannst sie in den Benachrichtigungseinstellungen festlegen.',
+  'feed.keywords.none':
+    'Keine Nachricht der letzten 14 Tage enthält eines deiner Schlüsselwörter. Du kannst sie in den Benachrichtigungseinstellungen festlegen.',
   'keys.in.unreads': 'In „Ungelesen“',
   'keys.unreads.choose': 'Vorherige oder nächste Unterhaltung',
   'keys.unreads.read': 'Als gelesen markieren und weiter',

@@ -22,7 +22,8 @@ export const SCHEDULED = {
   'scheduled.alert.reminder': 'Erinnerung',
   'scheduled.alert.message': 'Nachricht nicht gesendet',
   'scheduled.failed': 'Nicht gesendet. {why}',
-  'scheduled.held': 'Angehalten, weil ihre Sitzung widerrufen oder eine Sicherung wiederhergestellt wurde. Bevor du sie neu planst, prüfe, ob sie von dir stammt und noch nicht gesendet wurde.',
+  'scheduled.held':
+    'Angehalten, weil ihre Sitzung widerrufen oder eine Sicherung wiederhergestellt wurde. Bevor du sie neu planst, prüfe, ob sie von dir stammt und noch nicht gesendet wurde.',
   'scheduled.open': 'Nachricht öffnen',
   'scheduled.edit': 'Bearbeiten',
   'scheduled.again': 'Neu planen',
@@ -91,7 +92,10 @@ export const SCHEDULED = {
   'scheduled.repeats.week': 'Wiederholt sich wöchentlich',
   'scheduled.now': 'Jetzt senden',
   'scheduled.all': 'Alle {count} geplanten Nachrichten anzeigen',
-  'error.remind_others': 'Erinnerungen sind nur für dich selbst. Um andere zu erinnern, schreibe ihnen eine Nachricht und wähle „Später senden“.',
-  'error.zone_unknown': 'Der Server kennt deine Zeitzone nicht, daher kann sich die Erinnerung nicht wiederholen. Wende dich an den Betreiber des Servers.',
-  'error.quiet_hours_empty': 'Wähle zwei verschiedene Uhrzeiten. Für einen ganzen Tag gibt es die Ruhezeit nach Wochentag.',
+  'error.remind_others':
+    'Erinnerungen sind nur für dich selbst. Um andere zu erinnern, schreibe ihnen eine Nachricht und wähle „Später senden“.',
+  'error.zone_unknown':
+    'Der Server kennt deine Zeitzone nicht, daher kann sich die Erinnerung nicht wiederholen. Wende dich an den Betreiber des Servers.',
+  'error.quiet_hours_empty':
+    'Wähle zwei verschiedene Uhrzeiten. Für einen ganzen Tag gibt es die Ruhezeit nach Wochentag.',
 };

@@ -40,5 +40,6 @@ export const SEARCH = {
   'search.after': 'Ab diesem Tag',
   'search.file': 'Mit Anhang',
   'search.link': 'Mit Link',
-  'search.syntax': 'Die Filter sind from:name, in:#kanal, has:file, has:link sowie before:, after: oder on: mit einem Tag wie 2026-01-31.',
+  'search.syntax':
+    'Die Filter sind from:name, in:#kanal, has:file, has:link sowie before:, after: oder on: mit einem Tag wie 2026-01-31.',
 };

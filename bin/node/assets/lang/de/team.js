@@ -10,10 +10,12 @@ export const TEAM = {
   'sign.reset': 'Neues Passwort festlegen',
   'sign.invite': 'Einladung oder Eigentümer-Token',
   'sign.invite.note': 'Leer lassen, wenn sich alle registrieren können.',
-  'sign.invite.ownerless': 'Dieses Team hat noch keinen Eigentümer. Wenn du den Server betreibst, gib das Eigentümer-Token ein oder öffne den Eigentümer-Link, den der Knoten ausgegeben hat. Sonst wirst du ein normales Mitglied.',
+  'sign.invite.ownerless':
+    'Dieses Team hat noch keinen Eigentümer. Wenn du den Server betreibst, gib das Eigentümer-Token ein oder öffne den Eigentümer-Link, den der Knoten ausgegeben hat. Sonst wirst du ein normales Mitglied.',
   'sign.claim': 'Team-Chat, der nicht ausfällt.',
   'sign.invite_required': 'Du brauchst eine Einladung. Wende dich an einen Eigentümer oder Admin des Teams.',
-  'sign.invite_unknown': 'Dieser Link oder dieses Token ist ungültig oder wurde bereits verwendet. Bitte die Person, die dich eingeladen hat, um einen neuen Link.',
+  'sign.invite_unknown':
+    'Dieser Link oder dieses Token ist ungültig oder wurde bereits verwendet. Bitte die Person, die dich eingeladen hat, um einen neuen Link.',
   'sign.name_taken': 'Dieser Benutzername ist vergeben. Wähle einen anderen.',
   'ticket.invite': 'Du wurdest eingeladen. Erstelle ein Konto oder melde dich an.',
   'ticket.setup': 'Willkommen. Erstelle das Eigentümer-Konto und richte dann dein Team ein.',
@@ -48,7 +50,8 @@ export const TEAM = {
   'channel.unarchive': 'Kanal wiederherstellen',
   'channel.delete': 'Kanal löschen',
   'channel.delete.ask': '{name} löschen?',
-  'channel.delete.text': 'Alle Nachrichten und Dateien in diesem Kanal werden für alle dauerhaft gelöscht. Das kann nicht rückgängig gemacht werden.',
+  'channel.delete.text':
+    'Alle Nachrichten und Dateien in diesem Kanal werden für alle dauerhaft gelöscht. Das kann nicht rückgängig gemacht werden.',
   'channel.deleted': '{name} wurde gelöscht.',
 
   'members.name': 'Name oder Benutzername',
@@ -61,7 +64,10 @@ export const TEAM = {
   'members.remove.ask': '{name} aus dem Kanal entfernen?',
   'members.remove.text': 'Die Person erhält keine Nachrichten mehr aus diesem Kanal.',
   'members.remove.invites': 'Bestehende Einladungslinks fügen dann niemanden mehr zu diesem Kanal hinzu.',
-  'members.invites_changed': { one: '1 Einladungslink fügt niemanden mehr zu diesem Kanal hinzu.', other: '{n} Einladungslinks fügen niemanden mehr zu diesem Kanal hinzu.' },
+  'members.invites_changed': {
+    one: '1 Einladungslink fügt niemanden mehr zu diesem Kanal hinzu.',
+    other: '{n} Einladungslinks fügen niemanden mehr zu diesem Kanal hinzu.',
+  },
   'members.remove.act': 'Entfernen',
 
   'invite.title': 'Personen einladen',
@@ -92,22 +98,28 @@ export const TEAM = {
   'team.role.ask': '{name} die Rolle „{role}“ geben?',
   'team.role.act': 'Rolle ändern',
   'team.role.member': 'Mitglieder können Nachrichten senden und Kanäle erstellen.',
-  'team.role.admin': 'Admins können außerdem Personen einladen, Mitglieder sperren und alle öffentlichen Kanäle moderieren.',
+  'team.role.admin':
+    'Admins können außerdem Personen einladen, Mitglieder sperren und alle öffentlichen Kanäle moderieren.',
   'team.role.owner': 'Eigentümer haben alle Rechte, auch über dein Konto.',
   'rename.title': 'Benutzernamen ändern',
   'rename.name': 'Neuer Benutzername',
-  'rename.text': 'Erwähnungen, Links und Anmeldungen mit @{name} funktionieren weiter, und niemand sonst kann diesen Namen je bekommen. Der Name eines Firmenkontos bleibt gleich.',
+  'rename.text':
+    'Erwähnungen, Links und Anmeldungen mit @{name} funktionieren weiter, und niemand sonst kann diesen Namen je bekommen. Der Name eines Firmenkontos bleibt gleich.',
   'rename.done': 'Dein Benutzername ist jetzt @{name}.',
   'audit.rename_user': '{by} hat den Benutzernamen @{former} in @{name} geändert',
-  'audit.move_identity': '@{by_name} hat die Single-Sign-on-Identität von @{user_name} übernommen; jenes Konto wurde gesperrt',
-  'error.too_many_names': 'Ein Konto kann insgesamt acht Benutzernamen haben. Wähle einen der früheren; sie stehen im Audit-Log.',
+  'audit.move_identity':
+    '@{by_name} hat die Single-Sign-on-Identität von @{user_name} übernommen; jenes Konto wurde gesperrt',
+  'error.too_many_names':
+    'Ein Konto kann insgesamt acht Benutzernamen haben. Wähle einen der früheren; sie stehen im Audit-Log.',
   'team.reset': 'Passwort zurücksetzen',
   'team.reset.ask': 'Passwort von {name} zurücksetzen?',
-  'team.reset.text': 'Du erhältst einen Link, der einmalig und 24 Stunden lang gültig ist. Gib ihn nur dieser Person: Mit dem Link kann sich jeder bei dem Konto anmelden.',
+  'team.reset.text':
+    'Du erhältst einen Link, der einmalig und 24 Stunden lang gültig ist. Gib ihn nur dieser Person: Mit dem Link kann sich jeder bei dem Konto anmelden.',
   'team.reset.link': 'Sende diesen Link nur an {name}',
   'team.suspend': 'Sperren',
   'team.suspend.ask': '{name} sperren?',
-  'team.suspend.text': 'Die Person wird sofort abgemeldet und kann sich nicht mehr anmelden. Ihre Nachrichten bleiben erhalten.',
+  'team.suspend.text':
+    'Die Person wird sofort abgemeldet und kann sich nicht mehr anmelden. Ihre Nachrichten bleiben erhalten.',
   'team.suspend.invites': 'Einladungslinks fügen dann niemanden mehr zu ihren privaten Kanälen hinzu.',
   'team.readmit': 'Entsperren',
   'rules.open': 'Alle',
@@ -131,8 +143,10 @@ export const TEAM = {
   'room.each': 'Maximale Dateigröße',
   'room.all': 'Speicherlimit insgesamt',
   'room.keeping': 'Dateien löschen nach',
-  'room.space': 'Knoten {id} hat nicht genug Speicherplatz für {all} an Dateien. Vergrößere seine Festplatte, sonst schlagen Uploads fehl, sobald sie voll ist.',
-  'room.warning': 'Der Dateispeicher ist zu {n} % belegt. Lösche große Dateien, verkürze die Aufbewahrungsdauer oder erhöhe das Speicherlimit.',
+  'room.space':
+    'Knoten {id} hat nicht genug Speicherplatz für {all} an Dateien. Vergrößere seine Festplatte, sonst schlagen Uploads fehl, sobald sie voll ist.',
+  'room.warning':
+    'Der Dateispeicher ist zu {n} % belegt. Lösche große Dateien, verkürze die Aufbewahrungsdauer oder erhöhe das Speicherlimit.',
   'room.other': 'eine Datei',
   'room.used': { one: 'Eine Datei belegt {used} von {all}.', other: '{n} Dateien belegen {used} von {all}.' },
   'rules.usage': 'Nutzung',
@@ -172,7 +186,8 @@ export const TEAM = {
   'account.title': 'Konto',
   'account.out': 'Abmelden',
   'account.out.ask': 'Entwürfe verwerfen?',
-  'account.out.text': 'Beim Abmelden werden deine Entwürfe und nicht gesendeten Nachrichten aus diesem Browser entfernt.',
+  'account.out.text':
+    'Beim Abmelden werden deine Entwürfe und nicht gesendeten Nachrichten aus diesem Browser entfernt.',
   'profile.title': 'Profil',
   'profile.name': 'Anzeigename',
   'profile.status': 'Status',
@@ -183,8 +198,10 @@ export const TEAM = {
   'profile.picture': 'Profilbild hochladen',
   'profile.picture.remove': 'Profilbild entfernen',
   'calling.title': 'Benachrichtigungen',
-  'calling.granted': 'Dieser Browser benachrichtigt dich bei Erwähnungen und Direktnachrichten, während der Tab im Hintergrund ist. Du kannst das für jede Unterhaltung ändern.',
-  'calling.default': 'Lass dich bei Erwähnungen und Direktnachrichten benachrichtigen, während dieser Tab im Hintergrund ist.',
+  'calling.granted':
+    'Dieser Browser benachrichtigt dich bei Erwähnungen und Direktnachrichten, während der Tab im Hintergrund ist. Du kannst das für jede Unterhaltung ändern.',
+  'calling.default':
+    'Lass dich bei Erwähnungen und Direktnachrichten benachrichtigen, während dieser Tab im Hintergrund ist.',
   'calling.denied': 'Benachrichtigungen sind blockiert. Erlaube sie in den Website-Einstellungen deines Browsers.',
   'calling.never': 'Dieser Browser unterstützt keine Benachrichtigungen.',
   'calling.on': 'Einschalten',
@@ -210,13 +227,19 @@ export const TEAM = {
   'account.session.act': 'Sitzung beenden',
   'account.joining': 'Wer beitreten kann',
   'account.delete': 'Konto löschen',
-  'account.delete.text': 'Löscht dieses Konto dauerhaft. Im nächsten Schritt wählst du, was mit deinen Nachrichten geschieht.',
+  'account.delete.text':
+    'Löscht dieses Konto dauerhaft. Im nächsten Schritt wählst du, was mit deinen Nachrichten geschieht.',
   'account.delete.open': 'Konto löschen …',
   'account.delete.title': 'Dein Konto löschen',
   'account.delete.read': 'Du hast keine ungelesenen Nachrichten.',
-  'account.delete.unread': { one: '{n} Nachricht ist ungelesen. Du verlierst den Zugriff darauf.', other: '{n} Nachrichten sind ungelesen. Du verlierst den Zugriff darauf.' },
-  'account.delete.what': 'Du wirst auf allen Geräten abgemeldet und aus allen Kanälen entfernt. Private Kanäle, deren letztes Mitglied du bist, werden gelöscht; während der Frist zum Rückgängigmachen kann ein Eigentümer sie wiederherstellen und lesen. Dein Benutzername kann nie wieder verwendet werden. Das kann nicht rückgängig gemacht werden.',
-  'account.delete.stays': 'Deine Nachrichten bleiben unter dem Namen „gelöschtes Konto“ sichtbar, sofern du sie nicht ebenfalls löschst.',
+  'account.delete.unread': {
+    one: '{n} Nachricht ist ungelesen. Du verlierst den Zugriff darauf.',
+    other: '{n} Nachrichten sind ungelesen. Du verlierst den Zugriff darauf.',
+  },
+  'account.delete.what':
+    'Du wirst auf allen Geräten abgemeldet und aus allen Kanälen entfernt. Private Kanäle, deren letztes Mitglied du bist, werden gelöscht; während der Frist zum Rückgängigmachen kann ein Eigentümer sie wiederherstellen und lesen. Dein Benutzername kann nie wieder verwendet werden. Das kann nicht rückgängig gemacht werden.',
+  'account.delete.stays':
+    'Deine Nachrichten bleiben unter dem Namen „gelöschtes Konto“ sichtbar, sofern du sie nicht ebenfalls löschst.',
   'account.delete.erase': 'Auch alle meine Nachrichten löschen',
   'account.delete.password': 'Dein Passwort',
   'account.delete.act': 'Mein Konto löschen',
@@ -239,13 +262,17 @@ export const TEAM = {
   'channel.title': 'Titel (optional)',
   'channel.title.note': 'Zum Beispiel „Neue Produkte“, in jeder Sprache.',
   'channel.address': 'Die Adresse wird #{name}.',
-  'ticket.invite.by': '{name} hat dich zu {team} eingeladen. Erstelle dein Konto oder melde dich an, falls du schon eines hast.',
+  'ticket.invite.by':
+    '{name} hat dich zu {team} eingeladen. Erstelle dein Konto oder melde dich an, falls du schon eines hast.',
   'sign.forgotten': 'Passwort vergessen?',
   'sign.forgotten.text': 'Bitte einen Eigentümer deines Teams um einen Link zum Zurücksetzen.',
-  'problem.not_linked': 'Keine Anmeldung möglich: Passwörter sind deaktiviert und das Konto ist nicht verknüpft. Ein Eigentümer kann einen Link zum Zurücksetzen senden.',
-  'problem.guest_needs_upgrade': 'Bis alle Knoten aktualisiert sind, können sich Gäste bei deaktivierten Passwörtern nicht anmelden.',
+  'problem.not_linked':
+    'Keine Anmeldung möglich: Passwörter sind deaktiviert und das Konto ist nicht verknüpft. Ein Eigentümer kann einen Link zum Zurücksetzen senden.',
+  'problem.guest_needs_upgrade':
+    'Bis alle Knoten aktualisiert sind, können sich Gäste bei deaktivierten Passwörtern nicht anmelden.',
   'problem.refused': 'Der Single-Sign-on-Anbieter akzeptiert dieses Konto nicht mehr.',
-  'problem.recheck_failing': 'Der Anbieter kann dieses Konto nicht bestätigen. Sperre es, falls die Person das Team verlassen hat.',
+  'problem.recheck_failing':
+    'Der Anbieter kann dieses Konto nicht bestätigen. Sperre es, falls die Person das Team verlassen hat.',
   'problem.unmanaged': 'Angehalten: Ein Eigentümer muss diesen Bot übertragen.',
   'problem.manager_refused': 'Angehalten: Der Single-Sign-on-Anbieter akzeptiert die verwaltende Person nicht mehr.',
   'problem.manager_not_linked': 'Angehalten: Die verwaltende Person muss Single Sign-on verknüpfen.',
@@ -255,13 +282,17 @@ export const TEAM = {
   'problem.affected': 'Das betrifft {names}.',
   'problem.affected_more': 'Das betrifft {names} und weitere.',
   'problem.unsent': 'Nicht an {email} gesendet: {reason}',
-  'hidden.count': { one: 'In {n} privaten Unterhaltung, die du nicht sehen kannst', other: 'In {n} privaten Unterhaltungen, die du nicht sehen kannst' },
+  'hidden.count': {
+    one: 'In {n} privaten Unterhaltung, die du nicht sehen kannst',
+    other: 'In {n} privaten Unterhaltungen, die du nicht sehen kannst',
+  },
   'hidden.ask': 'Der Gast {name} kann dort weiterhin neue Nachrichten lesen.',
   'hidden.act': 'Aus allen entfernen',
   'call.url': 'Link für Anrufe',
   'call.url.text': 'Die Anruf-Schaltfläche sendet diesen Link mit einem zufälligen Raumnamen. Beispiel: {example}',
   'previews.title': 'Linkvorschauen',
-  'previews.text': 'Der Server ruft die Links auf, die Mitglieder senden. Die Websites erfahren also, dass sie geteilt wurden.',
+  'previews.text':
+    'Der Server ruft die Links auf, die Mitglieder senden. Die Websites erfahren also, dass sie geteilt wurden.',
   'previews.off': 'Aus',
   'previews.public': 'In öffentlichen Kanälen',
   'previews.all': 'Auch in privaten und DMs',
@@ -290,11 +321,13 @@ export const TEAM = {
   'controls.sound.text': 'Gilt für diesen Browser.',
   'channel.convert': 'Privat machen',
   'channel.convert.ask': '{name} privat machen?',
-  'channel.convert.text': 'Nur Mitglieder können den Kanal dann finden und lesen. Bots, die nicht von einem Mitglied verwaltet werden, verlassen ihn. Er kann nicht wieder öffentlich werden.',
+  'channel.convert.text':
+    'Nur Mitglieder können den Kanal dann finden und lesen. Bots, die nicht von einem Mitglied verwaltet werden, verlassen ihn. Er kann nicht wieder öffentlich werden.',
   'channel.convert.invites': 'Bestehende Einladungslinks fügen dann niemanden mehr hinzu.',
   'channel.unavailable': '{name} ist nicht mehr verfügbar.',
   'audit.make_private': '{by} hat {channel} privat gemacht',
   'error.channel_differs': 'Dieser Name gehört jetzt zu einem anderen Kanal. Es wurde nichts geändert.',
   'error.default_channel': 'Ein Standardkanal kann nicht privat sein. Schalte zuerst „Standardkanal“ aus.',
-  'error.undo_pending': 'Eine Änderung der Aufbewahrung in diesem Kanal lässt sich noch rückgängig machen. Tu das, oder warte, bis sie wirksam wird.',
+  'error.undo_pending':
+    'Eine Änderung der Aufbewahrung in diesem Kanal lässt sich noch rückgängig machen. Tu das, oder warte, bis sie wirksam wird.',
 };

@@ -77,7 +77,10 @@ export const CLUSTER = {
   'timeline.caught_up': 'Node {id} has caught up.',
   'timeline.quorum_lost': 'Chat is down: node {id} cannot reach enough other nodes.',
   'timeline.quorum_restored': 'Chat is back after {time}, with node {id} as leader.',
-  'timeline.survived': { one: 'Node {last} failed, and chat stayed up.', other: 'Nodes {first} and {last} failed, and chat stayed up.' },
+  'timeline.survived': {
+    one: 'Node {last} failed, and chat stayed up.',
+    other: 'Nodes {first} and {last} failed, and chat stayed up.',
+  },
   'timeline.open': 'View timeline',
   'start.cluster': 'See how the cluster stays up',
   'start.cluster.text': 'Its nodes, the failures that it tolerates, and a timeline of failovers',
@@ -93,7 +96,10 @@ export const CLUSTER = {
   'links.down.refused': 'Handshake failed',
 
   'remark.ready': 'Node {id} has caught up and will become a voter shortly.',
-  'remark.learns': { one: 'Learner {id} is {n} entry behind. It becomes a voter once it has caught up.', other: 'Learner {id} is {n} entries behind. It becomes a voter once it has caught up.' },
+  'remark.learns': {
+    one: 'Learner {id} is {n} entry behind. It becomes a voter once it has caught up.',
+    other: 'Learner {id} is {n} entries behind. It becomes a voter once it has caught up.',
+  },
   'state.offline': 'You are offline. Your messages are sent when you are back online.',
 
   'state.more': '+ {n} more',
@@ -116,7 +122,8 @@ export const CLUSTER = {
   'finding.disk_stalled': 'The disk of node {id} is stalled.',
   'finding.log_damaged': 'Node {id} has corrupted log entries. The other nodes are repairing them.',
   'finding.content_damaged': 'Node {id} cannot read some messages or files.',
-  'finding.checkpoint_failing': 'Checkpoints are failing. Nothing is lost, but the disks are filling up and deleted messages are not erased.',
+  'finding.checkpoint_failing':
+    'Checkpoints are failing. Nothing is lost, but the disks are filling up and deleted messages are not erased.',
   'finding.checkpoint_differs': 'The data on node {id} differs from another node’s.',
   'finding.memory_low': 'Node {id} needs more memory.',
   'finding.memory_throttled': 'Node {id} needs a higher memory limit (MemoryHigh).',

@@ -20,5 +20,6 @@ export const COMMON = {
   'role.admin': 'admin',
   'role.member': 'member',
 
-  'browser.old': 'This browser is too old. Holdfast needs Chrome or Edge 116, Firefox 125, Safari 17.4, or a later version.',
+  'browser.old':
+    'This browser is too old. Holdfast needs Chrome or Edge 116, Firefox 125, Safari 17.4, or a later version.',
 };

@@ -28,7 +28,8 @@ export const ERRORS = {
   'error.message_deleted': 'This message has been deleted.',
   'error.last_owner': 'The team needs at least one owner. Make another member an owner first.',
   'error.account_suspended': 'This account is suspended. Contact an admin.',
-  'error.reset_unknown': 'This link is invalid, used, expired or revoked. Request a new one by e-mail, or ask an owner.',
+  'error.reset_unknown':
+    'This link is invalid, used, expired or revoked. Request a new one by e-mail, or ask an owner.',
   'error.invite_invalid': '{said}',
   'error.too_many_invites': 'There are too many active invites. Revoke one.',
   'error.no_such_invite': 'This invite no longer exists.',
@@ -91,7 +92,8 @@ export const ERRORS = {
   'error.too_many_bots': 'The limit of bots has been reached. Delete an unused one.',
   'error.bot_account': 'A bot has no password, and cannot be an admin, owner or moderator.',
   'error.manager_invalid': 'A bot’s manager must be an admin or owner who is not suspended.',
-  'error.manager_absent': 'A bot can be in a private channel or group message only with its manager. Add the manager first.',
+  'error.manager_absent':
+    'A bot can be in a private channel or group message only with its manager. Add the manager first.',
   'error.no_such_hook': 'This webhook no longer exists.',
   'error.trigger_invalid': '{said}',
   'error.too_many_webhooks': 'The limit of outgoing webhooks has been reached. Remove an unused one.',
@@ -105,16 +107,19 @@ export const ERRORS = {
   'error.url_not_allowed': '{said}',
   'error.no_seal_key': 'This node has no seal.key, so it cannot store or read secrets. Contact the server’s operator.',
   'error.second_factor_required': 'Enter the code from your authenticator app, or a recovery code.',
-  'error.second_factor_invalid': 'This code is wrong or has already been used. Wait for the next one, and check your device’s clock.',
+  'error.second_factor_invalid':
+    'This code is wrong or has already been used. Wait for the next one, and check your device’s clock.',
   'error.second_factor_locked': '{said} A recovery code still works.',
   'error.enrollment_required': 'Set up two-factor authentication for your own account first.',
   'error.no_second_factor': 'This account does not use two-factor authentication.',
   'error.no_enrollment': 'This setup is no longer valid. Start it again.',
   'error.second_factor_mandatory': 'Your team requires two-factor authentication, so you cannot turn it off.',
   'error.password_login_disabled': 'Your team has turned off passwords. Use single sign-on.',
-  'error.sso_account_unknown': 'No account here is linked to this identity. Sign in with your password and link it in your account settings, or ask an admin for an invite.',
+  'error.sso_account_unknown':
+    'No account here is linked to this identity. Sign in with your password and link it in your account settings, or ask an admin for an invite.',
   'error.identity_taken': 'This identity is linked to another account.',
-  'error.identity_taken.detail': 'This identity is linked to {term}. If that is the right account, sign in without this link. Otherwise ask an owner for a new link, which must be created after that account is suspended. If it is an admin’s or an owner’s, an owner must first make it a member.',
+  'error.identity_taken.detail':
+    'This identity is linked to {term}. If that is the right account, sign in without this link. Otherwise ask an owner for a new link, which must be created after that account is suspended. If it is an admin’s or an owner’s, an owner must first make it a member.',
   'error.identity_mismatch': 'You signed in at the provider with an identity that is not linked to this account.',
   'error.no_such_identity': 'This account is not linked to the single sign-on provider.',
   'error.password_required': 'An account needs a password to become an owner or to stop using single sign-on.',
@@ -143,11 +148,15 @@ export const ERRORS = {
   'error.draining': 'This node is shutting down.',
   'error.not_ready': 'This node is starting.',
   'error.unavailable': '{said}',
-  'error.disk_full': 'The servers are out of disk space. Nothing new can be saved until an owner deletes content or frees space.',
-  'error.disk_full.host': 'The servers are out of disk space, and deleting content will not help. An operator must free {size} on node {node}.',
-  'error.disk_quota': 'The servers are low on disk space, and you have used your share for today. Ask an owner to free some space.',
+  'error.disk_full':
+    'The servers are out of disk space. Nothing new can be saved until an owner deletes content or frees space.',
+  'error.disk_full.host':
+    'The servers are out of disk space, and deleting content will not help. An operator must free {size} on node {node}.',
+  'error.disk_quota':
+    'The servers are low on disk space, and you have used your share for today. Ask an owner to free some space.',
   'error.too_few_copies': 'Too few nodes are running. Nothing can be saved until another one is back.',
-  'error.upgrade_under_way': 'This is unavailable until all nodes are upgraded and a held feature level is released (chatctl cluster release-level).',
+  'error.upgrade_under_way':
+    'This is unavailable until all nodes are upgraded and a held feature level is released (chatctl cluster release-level).',
   'error.outcome_unknown': 'The request timed out and may or may not have succeeded.',
   'error.foreign_origin': '{said}',
   'error.unknown_host': 'This node does not accept this host name. Use another address of the cluster.',

@@ -2,7 +2,8 @@
 
 export const GUESTS = {
   'role.guest': 'guest',
-  'team.role.guest': 'Guests see only their own conversations and the people in them. They lose their API tokens and moderator roles.',
+  'team.role.guest':
+    'Guests see only their own conversations and the people in them. They lose their API tokens and moderator roles.',
   'guest.no_channels': 'You are not in any channel. A member must add you to one.',
   'guest.tag': 'GUEST',
   'guest.in_channel': 'This channel has guests',
@@ -55,9 +56,11 @@ export const GUESTS = {
   'email.notifications.text': 'For mentions and direct messages that you have not read. At most one e-mail an hour.',
   'email.notifications.none': 'Add and confirm an e-mail address in your profile first.',
   'email.language': 'Applies to this browser and to the e-mails that you get.',
-  'email.reset.text': 'Enter the e-mail address of your account. If it has none, ask an owner for a password-reset link.',
+  'email.reset.text':
+    'Enter the e-mail address of your account. If it has none, ask an owner for a password-reset link.',
   'email.reset.act': 'Send reset link',
-  'email.reset.done': 'If {email} belongs to an account, a link is on its way. It expires in 24 hours. Accounts that use single sign-on get no link.',
+  'email.reset.done':
+    'If {email} belongs to an account, a link is on its way. It expires in 24 hours. Accounts that use single sign-on get no link.',
   'email.check': 'Check your inbox',
   'email.claim': 'Send by e-mail',
   'email.claim.text': 'Anyone who can read this mailbox can take over the account {name}.',
@@ -74,7 +77,8 @@ export const GUESTS = {
 
   'policy.mail': 'E-mail',
   'policy.email': 'Send e-mails',
-  'policy.email.text': 'Invites, password resets and notifications. While this is off, for example after a restore, mailed links wait.',
+  'policy.email.text':
+    'Invites, password resets and notifications. While this is off, for example after a restore, mailed links wait.',
   'policy.email_text': 'Include message text in e-mails',
   'policy.email_text.text': 'Mail servers can read it, and it stays in the mailbox when the message is deleted.',
   'relay.title': 'Mail server',
@@ -94,10 +98,13 @@ export const GUESTS = {
   'audit.email_text.off': '{by} turned off message text in e-mails',
 
   'error.not_for_guests': 'Guests cannot do this. Ask a team member.',
-  'error.registration_open': 'While anyone can sign up, a guest could sign up as a member. To have guests, choose “Invite only” in the team settings. To open sign-ups, first suspend or promote all guests and revoke their invites.',
-  'error.sso_signup_open': 'While anyone at the single sign-on provider can sign up, a guest could sign up as a member. To have guests, limit this to a group in the team settings. To admit everyone, first suspend or promote all guests and revoke their invites.',
+  'error.registration_open':
+    'While anyone can sign up, a guest could sign up as a member. To have guests, choose “Invite only” in the team settings. To open sign-ups, first suspend or promote all guests and revoke their invites.',
+  'error.sso_signup_open':
+    'While anyone at the single sign-on provider can sign up, a guest could sign up as a member. To have guests, limit this to a group in the team settings. To admit everyone, first suspend or promote all guests and revoke their invites.',
   'error.guest_invite_invalid': 'Choose at least one channel for the guest.',
-  'error.invite_for_members': 'This invite is for members. Ask an admin for a guest invite, or an owner to make you a member.',
+  'error.invite_for_members':
+    'This invite is for members. Ask an admin for a guest invite, or an owner to make you a member.',
   'error.not_a_guest': 'Only guests have an end date.',
   'error.guest_account': 'A guest cannot be a moderator. Choose a member.',
   'error.guest_ended': 'This guest’s access has ended. Change or remove the end date first.',
@@ -111,5 +118,6 @@ export const GUESTS = {
   'error.not_claimable': 'This account is claimed, suspended or not imported.',
   'error.email_not_configured': 'E-mail is not configured on this server.',
   'error.email_failed': '{said}',
-  'error.sso_refused': 'The single sign-on provider no longer accepts this account. Sign in with single sign-on, or contact an admin.',
+  'error.sso_refused':
+    'The single sign-on provider no longer accepts this account. Sign in with single sign-on, or contact an admin.',
 };

@@ -11,11 +11,13 @@ export const INTEGRATIONS = {
   'bot.unmanaged': 'No active manager',
   'bot.suspend.text': 'Its tokens, webhooks and slash commands stop working until you unsuspend it.',
   'bot.delete.ask': 'Delete {name}?',
-  'bot.delete.text': 'Its tokens, webhooks and slash commands are deleted too. Its messages are kept. This cannot be undone.',
+  'bot.delete.text':
+    'Its tokens, webhooks and slash commands are deleted too. Its messages are kept. This cannot be undone.',
   'bot.transfer': 'Transfer',
   'bot.transfer.title': 'Transfer {name}',
   'bot.transfer.to': 'New manager',
-  'bot.transfer.text': 'The bot’s API tokens, outgoing webhook and slash commands are revoked. It leaves private channels that the new manager is not in.',
+  'bot.transfer.text':
+    'The bot’s API tokens, outgoing webhook and slash commands are revoked. It leaves private channels that the new manager is not in.',
   'bot.transfer.nobody': 'There is no other admin or owner to transfer this bot to.',
 
   'team.integrations': 'Integrations',
@@ -103,11 +105,13 @@ export const INTEGRATIONS = {
   'ephemeral.in_thread': '{name} sent you a private reply in a thread in {place}.',
 
   'assistant.title': 'AI assistants',
-  'assistant.title.text': 'An assistant that supports MCP can read and search your conversations. To disconnect it, revoke its API token.',
+  'assistant.title.text':
+    'An assistant that supports MCP can read and search your conversations. To disconnect it, revoke its API token.',
   'assistant.connect': 'Connect an assistant',
   'assistant.label': 'AI assistant',
   'assistant.scope.text': 'With write access, it can post in your name.',
-  'assistant.warning': 'The assistant’s vendor receives everything that it reads, including private channels and direct messages.',
+  'assistant.warning':
+    'The assistant’s vendor receives everything that it reads, including private channels and direct messages.',
   'assistant.url': 'Server URL',
   'assistant.configuration': 'Client configuration',
   'assistant.oauth': 'Hosted assistants that require OAuth cannot connect.',
@@ -115,7 +119,8 @@ export const INTEGRATIONS = {
   'slack.connect': 'Connect a Slack bot',
   'slack.token': 'Slack bot',
   'slack.settings': 'Environment variables',
-  'slack.warning': 'A library that does not use this URL sends the token to Slack. Bolt for JavaScript reads SLACK_API_URL. In other libraries, set the URL in the code.',
+  'slack.warning':
+    'A library that does not use this URL sends the token to Slack. Bolt for JavaScript reads SLACK_API_URL. In other libraries, set the URL in the code.',
   'slack.methods': 'Unsupported Slack methods',
   'slack.methods.text': 'The bot called these methods, and got an error.',
 

@@ -132,7 +132,8 @@ export const MESSAGES = {
   'delete.me.act': 'Delete for me',
   'leave.ask': 'Leave {name}?',
   'leave.text': 'You will stop receiving its messages. You can rejoin if the channel is public.',
-  'leave.last': 'You are the last member. If you leave, this private channel is permanently deleted with all its messages and files.',
+  'leave.last':
+    'You are the last member. If you leave, this private channel is permanently deleted with all its messages and files.',
   'leave.act': 'Leave',
 
   'write.send': 'Send',
@@ -205,7 +206,10 @@ export const MESSAGES = {
   'outbox.full': '{n} messages are already waiting to be sent.',
   'outbox.failed': { one: '{n} message was not sent', other: '{n} messages were not sent' },
   'offline.history': 'Messages are not stored on this device, and appear when the connection is back.',
-  'offline.unsent': { one: 'Your unsent message is saved, and is sent when this page connects.', other: 'Your {n} unsent messages are saved, and are sent when this page connects.' },
+  'offline.unsent': {
+    one: 'Your unsent message is saved, and is sent when this page connects.',
+    other: 'Your {n} unsent messages are saved, and are sent when this page connects.',
+  },
   'talk.offline': 'This conversation loads when the connection is back. You can already write.',
   'message.rewrite': 'Edit',
   'message.forward': 'Forward',
@@ -215,7 +219,8 @@ export const MESSAGES = {
   'forward.comment': 'Comment (optional)',
   'forward.private': 'This sends a link. Only people who can read the original will see the message.',
   'group.add': 'Add {name}?',
-  'group.add.text': 'If you add {name} to this conversation, they can read its whole history. A new group starts empty.',
+  'group.add.text':
+    'If you add {name} to this conversation, they can read its whole history. A new group starts empty.',
   'group.add.pair': 'This starts a group with {name}. Your direct messages stay private.',
   'group.add.act': 'Start a new group',
   'group.add.history': 'Add and share history',
@@ -238,7 +243,8 @@ export const MESSAGES = {
   'start.push.done': 'Push is on for the team. Everyone can now enable it in their account settings.',
   'start.import': 'Import from Slack or Mattermost',
   'start.import.text': 'Bring your people, channels and history. Do this before inviting them',
-  'start.import.how': 'Export your workspace, and sign in to chatctl as the owner. For Mattermost, write “mattermost” in place of “slack”.',
+  'start.import.how':
+    'Export your workspace, and sign in to chatctl as the owner. For Mattermost, write “mattermost” in place of “slack”.',
   'start.import.check': '1. See what would be imported',
   'start.import.run': '2. Import it',
   'start.import.claim': '3. Send everyone the link to their account',
@@ -267,7 +273,8 @@ export const MESSAGES = {
   'broadcast.ask': 'Notify {n} people?',
   'broadcast.text': 'This message mentions everyone in {name}.',
   'poll.edit': 'Change options that have votes?',
-  'poll.edit.text': 'People have voted for: {options}. A vote stays with its number. It counts for whichever option has that number, or else becomes an ordinary reaction.',
+  'poll.edit.text':
+    'People have voted for: {options}. A vote stays with its number. It counts for whichever option has that number, or else becomes an ordinary reaction.',
   'poll.edit.act': 'Save anyway',
   'builtin.poll': 'Start a poll with 2 to 10 options: /poll Lunch? | Pizza | Salad',
   'notify.reset': 'Reset to default',

@@ -15,7 +15,8 @@ export const NAVIGATION = {
   'feed.filter.all': 'All',
   'feed.filter.mentions': 'Mentions',
   'feed.filter.keywords': 'Keywords',
-  'feed.keywords.none': 'No message of the last 14 days has one of your keywords. You can set them in your notification settings.',
+  'feed.keywords.none':
+    'No message of the last 14 days has one of your keywords. You can set them in your notification settings.',
   'keys.in.unreads': 'In Unreads',
   'keys.unreads.choose': 'Previous or next conversation',
   'keys.unreads.read': 'Mark as read and go on',

@@ -22,7 +22,8 @@ export const SCHEDULED = {
   'scheduled.alert.reminder': 'Reminder',
   'scheduled.alert.message': 'Message not sent',
   'scheduled.failed': 'Not sent. {why}',
-  'scheduled.held': 'On hold, because its session was revoked or a backup was restored. Before you reschedule it, check that you wrote it and that it was not sent already.',
+  'scheduled.held':
+    'On hold, because its session was revoked or a backup was restored. Before you reschedule it, check that you wrote it and that it was not sent already.',
   'scheduled.open': 'Open message',
   'scheduled.edit': 'Edit',
   'scheduled.again': 'Reschedule',
@@ -91,7 +92,9 @@ export const SCHEDULED = {
   'scheduled.repeats.week': 'Repeats every week',
   'scheduled.now': 'Send now',
   'scheduled.all': 'See all {count} scheduled messages',
-  'error.remind_others': 'Reminders are only for yourself. To remind others, write them a message and choose Send later.',
-  'error.zone_unknown': 'The server does not know your time zone, so the reminder cannot repeat. Contact the server’s operator.',
+  'error.remind_others':
+    'Reminders are only for yourself. To remind others, write them a message and choose Send later.',
+  'error.zone_unknown':
+    'The server does not know your time zone, so the reminder cannot repeat. Contact the server’s operator.',
   'error.quiet_hours_empty': 'Choose two different times. A whole day can be made quiet under “Quiet hours by day”.',
 };

@@ -40,5 +40,6 @@ export const SEARCH = {
   'search.after': 'From that day on',
   'search.file': 'With an attachment',
   'search.link': 'With a link',
-  'search.syntax': 'The filters are from:name, in:#channel, has:file, has:link, and before:, after: or on: with a day like 2026-01-31.',
+  'search.syntax':
+    'The filters are from:name, in:#channel, has:file, has:link, and before:, after: or on: with a day like 2026-01-31.',
 };

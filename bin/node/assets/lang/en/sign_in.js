@@ -23,10 +23,12 @@ export const SIGN_IN = {
   'totp.is_required': 'On. Your team requires it.',
   'totp.set_up': 'Set up',
   'totp.setup': 'Set up two-factor authentication',
-  'totp.setup.text': 'You need an authenticator app or a password manager that generates codes. You will be signed out on all other devices.',
+  'totp.setup.text':
+    'You need an authenticator app or a password manager that generates codes. You will be signed out on all other devices.',
   'totp.enroll': 'You are signed in as {name}. Your team requires two-factor authentication. Set it up to continue.',
   'totp.replace': 'Change app',
-  'totp.replace.text': 'Your current app and recovery codes work until you have set up the new app. You will then be signed out on all other devices.',
+  'totp.replace.text':
+    'Your current app and recovery codes work until you have set up the new app. You will then be signed out on all other devices.',
   'totp.scan': 'Scan this QR code with your authenticator app, then enter the code that it shows.',
   'totp.qr': 'QR code with the setup key',
   'totp.manual': 'Or enter this key in the app:',
@@ -37,7 +39,8 @@ export const SIGN_IN = {
   'totp.off.text': 'You will no longer need a code to sign in. Your recovery codes will be deleted.',
   'totp.codes': 'Recovery codes',
   'totp.codes.left': { one: '{n} code left', other: '{n} codes left' },
-  'totp.codes.once': 'If you lose your phone, each of these codes signs you in once. Save them in a safe place now: they will not be shown again.',
+  'totp.codes.once':
+    'If you lose your phone, each of these codes signs you in once. Save them in a safe place now: they will not be shown again.',
   'totp.codes.download': 'Download',
   'totp.codes.saved': 'I have saved them',
   'totp.codes.replace': 'Generate new codes',
@@ -45,7 +48,8 @@ export const SIGN_IN = {
   'totp.remove': 'Remove 2FA',
   'totp.remove.label': 'Remove two-factor authentication',
   'totp.remove.ask': 'Remove two-factor authentication for {name}?',
-  'totp.remove.text': 'They will be able to sign in without a code. Make sure that the request really comes from them. This is recorded in the audit log.',
+  'totp.remove.text':
+    'They will be able to sign in without a code. Make sure that the request really comes from them. This is recorded in the audit log.',
   'totp.remove.none': '{name} does not use two-factor authentication.',
   'totp.remove.done': 'Two-factor authentication was removed for {name}.',
 
@@ -65,11 +69,13 @@ export const SIGN_IN = {
   'reset.mail.text': 'A single-use link is mailed to their confirmed address, with your name. It expires in 24 hours.',
   'reset.mail.done': 'A link is on its way to {name}.',
   'audit.mail_reset': '{by} had a password-reset link mailed to {user}',
-  'error.reset_not_mailable': 'This account has no confirmed e-mail address, or depends on single sign-on. An owner can create a link.',
+  'error.reset_not_mailable':
+    'This account has no confirmed e-mail address, or depends on single sign-on. An owner can create a link.',
   'email.offer': 'Add your e-mail address to get notifications and reset a forgotten password?',
   'email.invited.text': 'If your invite came to this address, it needs no confirmation.',
   'sso.reset': 'Sign in with {provider} to link it to your account. You will be signed out on all other devices.',
-  'sso.reset_or_password': 'Choose a new password, or sign in with {provider} to use that instead. You will be signed out on all other devices.',
+  'sso.reset_or_password':
+    'Choose a new password, or sign in with {provider} to use that instead. You will be signed out on all other devices.',
   'sso.is_unlinked': 'Not linked. Link your account to sign in with {provider}.',
   'sso.is_linked': 'Linked to {provider}.',
   'sso.is_only': 'Linked to {provider}. This is your only way to sign in.',
@@ -80,14 +86,16 @@ export const SIGN_IN = {
   'sso.unlink.ask': 'Unlink {provider}?',
   'sso.unlink.text': 'You will need your password to sign in.',
   'ldap.local': 'Use a Holdfast password instead',
-  'ldap.refused': 'Incorrect username or password, or no access to this chat. After 5 wrong passwords, wait 15 minutes.',
+  'ldap.refused':
+    'Incorrect username or password, or no access to this chat. After 5 wrong passwords, wait 15 minutes.',
   'ldap.link.text': 'Enter your username and password for {provider}. You can then sign in with them.',
   'ldap.link.password': 'Your Holdfast password',
 
   'approve.title': 'Approve a chatctl sign-in',
   'approve.sign_in': 'Sign in to approve the chatctl sign-in.',
   'approve.text': 'A program is asking for full access to your account @{name}.',
-  'approve.warning': 'Continue only if you have just run “chatctl login --sso” yourself. If someone sent you this link or a code, cancel: they would be signed in as you.',
+  'approve.warning':
+    'Continue only if you have just run “chatctl login --sso” yourself. If someone sent you this link or a code, cancel: they would be signed in as you.',
   'approve.code': 'Check code from your terminal',
   'approve.share': 'Also let it change my password or two-factor settings, or delete my account, for up to 5 minutes',
   'approve.act': 'Approve',
@@ -97,12 +105,15 @@ export const SIGN_IN = {
   'policy.require_second_factor': 'Require two-factor authentication',
   'policy.require_second_factor.text': 'Everyone must set it up before they can use the chat.',
   'policy.require_second_factor.ask': 'Require two-factor authentication?',
-  'policy.require_second_factor.warning': 'Everyone who has not set it up is signed out now, and must set it up at their next sign-in.',
+  'policy.require_second_factor.warning':
+    'Everyone who has not set it up is signed out now, and must set it up at their next sign-in.',
   'policy.require_second_factor.act': 'Require it',
   'policy.password_login': 'Allow signing in with a password',
-  'policy.password_login.text': 'Owners always can, so that the team works when the provider is down. So can guests who are not linked to it.',
+  'policy.password_login.text':
+    'Owners always can, so that the team works when the provider is down. So can guests who are not linked to it.',
   'policy.password_login.ask': 'Turn off passwords?',
-  'policy.password_login.warning': 'Members and admins will need single sign-on. Anyone who has not linked their account will need a password-reset link to do so.',
+  'policy.password_login.warning':
+    'Members and admins will need single sign-on. Anyone who has not linked their account will need a password-reset link to do so.',
   'policy.password_login.act': 'Turn off',
   'policy.signup': 'New accounts through single sign-on',
   'policy.signup.text': 'Existing accounts are never matched by name or e-mail address.',
@@ -114,9 +125,11 @@ export const SIGN_IN = {
   'policy.no_provider': 'For single sign-on, the server’s operator adds an [sso] or [ldap] section to node.toml.',
   'policy.notifications': 'Push notifications',
   'policy.push': 'Send push notifications',
-  'policy.push.text': 'They pass through the browser vendor’s push service, which learns the device, time and size of each one, but not its content.',
+  'policy.push.text':
+    'They pass through the browser vendor’s push service, which learns the device, time and size of each one, but not its content.',
   'policy.push_text': 'Include message text',
-  'policy.push_text.text': 'It is encrypted for the device, but may appear on its lock screen. Otherwise only sender and conversation are shown.',
+  'policy.push_text.text':
+    'It is encrypted for the device, but may appear on its lock screen. Otherwise only sender and conversation are shown.',
 
   'audit.drop_secrets': '{by} dropped the secrets of an old seal key',
   'audit.remove_second_factor': '{by} removed two-factor authentication for {user}',

@@ -10,7 +10,8 @@ export const TEAM = {
   'sign.reset': 'Set new password',
   'sign.invite': 'Invite or owner token',
   'sign.invite.note': 'Leave empty if anyone can sign up.',
-  'sign.invite.ownerless': 'This team has no owner yet. If you run this server, enter the owner token or open the owner link that the node printed. Without it you become an ordinary member.',
+  'sign.invite.ownerless':
+    'This team has no owner yet. If you run this server, enter the owner token or open the owner link that the node printed. Without it you become an ordinary member.',
   'sign.claim': 'Team chat that stays up.',
   'sign.invite_required': 'You need an invite to join. Ask a team owner or admin for one.',
   'sign.invite_unknown': 'This link or token is invalid or has already been used. Ask whoever sent it for a new link.',
@@ -48,7 +49,8 @@ export const TEAM = {
   'channel.unarchive': 'Unarchive channel',
   'channel.delete': 'Delete channel',
   'channel.delete.ask': 'Delete {name}?',
-  'channel.delete.text': 'All messages and files in this channel are permanently deleted for everyone. This cannot be undone.',
+  'channel.delete.text':
+    'All messages and files in this channel are permanently deleted for everyone. This cannot be undone.',
   'channel.deleted': '{name} was deleted.',
 
   'members.name': 'Name or username',
@@ -61,7 +63,10 @@ export const TEAM = {
   'members.remove.ask': 'Remove {name} from the channel?',
   'members.remove.text': 'They will stop receiving its messages.',
   'members.remove.invites': 'Existing invite links will no longer add people to this channel.',
-  'members.invites_changed': { one: '1 invite link no longer adds people to this channel.', other: '{n} invite links no longer add people to this channel.' },
+  'members.invites_changed': {
+    one: '1 invite link no longer adds people to this channel.',
+    other: '{n} invite links no longer add people to this channel.',
+  },
   'members.remove.act': 'Remove',
 
   'invite.title': 'Invite people',
@@ -96,14 +101,18 @@ export const TEAM = {
   'team.role.owner': 'Owners have full control, including over your account.',
   'rename.title': 'Change username',
   'rename.name': 'New username',
-  'rename.text': 'Mentions, links and sign-ins with @{name} keep working, and nobody else can ever get that name. The name for a company account stays the same.',
+  'rename.text':
+    'Mentions, links and sign-ins with @{name} keep working, and nobody else can ever get that name. The name for a company account stays the same.',
   'rename.done': 'Your username is now @{name}.',
   'audit.rename_user': '{by} changed the username @{former} to @{name}',
-  'audit.move_identity': '@{by_name} took over the single sign-on identity of @{user_name}, whose account was suspended',
-  'error.too_many_names': 'An account can have eight usernames in all. Choose one of its former names, which the audit log shows.',
+  'audit.move_identity':
+    '@{by_name} took over the single sign-on identity of @{user_name}, whose account was suspended',
+  'error.too_many_names':
+    'An account can have eight usernames in all. Choose one of its former names, which the audit log shows.',
   'team.reset': 'Reset password',
   'team.reset.ask': 'Reset the password of {name}?',
-  'team.reset.text': 'You will get a single-use link that expires in 24 hours. Share it only with this person: anyone who has it can sign in to the account.',
+  'team.reset.text':
+    'You will get a single-use link that expires in 24 hours. Share it only with this person: anyone who has it can sign in to the account.',
   'team.reset.link': 'Send this link only to {name}',
   'team.suspend': 'Suspend',
   'team.suspend.ask': 'Suspend {name}?',
@@ -183,7 +192,8 @@ export const TEAM = {
   'profile.picture': 'Upload avatar',
   'profile.picture.remove': 'Remove avatar',
   'calling.title': 'Notifications',
-  'calling.granted': 'This browser notifies you about mentions and direct messages while the tab is in the background. You can change this for each conversation.',
+  'calling.granted':
+    'This browser notifies you about mentions and direct messages while the tab is in the background. You can change this for each conversation.',
   'calling.default': 'Get notified about mentions and direct messages while this tab is in the background.',
   'calling.denied': 'Notifications are blocked. Allow them in your browser’s site settings.',
   'calling.never': 'This browser does not support notifications.',
@@ -214,8 +224,12 @@ export const TEAM = {
   'account.delete.open': 'Delete account …',
   'account.delete.title': 'Delete your account',
   'account.delete.read': 'You have no unread messages.',
-  'account.delete.unread': { one: '{n} message is unread. You will lose access to it.', other: '{n} messages are unread. You will lose access to them.' },
-  'account.delete.what': 'You will be signed out on all devices and removed from all channels. Private channels in which you are the last member are deleted; during the undo period, an owner can restore and read them. Your username can never be used again. This cannot be undone.',
+  'account.delete.unread': {
+    one: '{n} message is unread. You will lose access to it.',
+    other: '{n} messages are unread. You will lose access to them.',
+  },
+  'account.delete.what':
+    'You will be signed out on all devices and removed from all channels. Private channels in which you are the last member are deleted; during the undo period, an owner can restore and read them. Your username can never be used again. This cannot be undone.',
   'account.delete.stays': 'Your messages stay visible under the name “deleted user”, unless you delete them too.',
   'account.delete.erase': 'Also delete all my messages',
   'account.delete.password': 'Your password',
@@ -242,7 +256,8 @@ export const TEAM = {
   'ticket.invite.by': '{name} has invited you to {team}. Create your account, or sign in if you have one.',
   'sign.forgotten': 'Forgot your password?',
   'sign.forgotten.text': 'Ask a team owner for a password-reset link.',
-  'problem.not_linked': 'Cannot sign in: passwords are off, and the account is not linked. An owner can send a password-reset link.',
+  'problem.not_linked':
+    'Cannot sign in: passwords are off, and the account is not linked. An owner can send a password-reset link.',
   'problem.guest_needs_upgrade': 'Guests cannot sign in while passwords are off, until all nodes are upgraded.',
   'problem.refused': 'The single sign-on provider no longer accepts this account.',
   'problem.recheck_failing': 'The provider cannot confirm this account. Suspend it if the person has left.',
@@ -255,7 +270,10 @@ export const TEAM = {
   'problem.affected': 'This affects {names}.',
   'problem.affected_more': 'This affects {names} and others.',
   'problem.unsent': 'Not sent to {email}: {reason}',
-  'hidden.count': { one: 'In {n} private conversation that you cannot see', other: 'In {n} private conversations that you cannot see' },
+  'hidden.count': {
+    one: 'In {n} private conversation that you cannot see',
+    other: 'In {n} private conversations that you cannot see',
+  },
   'hidden.ask': 'The guest {name} can still read new messages there.',
   'hidden.act': 'Remove from all',
   'call.url': 'Link for calls',
@@ -290,11 +308,13 @@ export const TEAM = {
   'controls.sound.text': 'Applies to this browser.',
   'channel.convert': 'Make private',
   'channel.convert.ask': 'Make {name} private?',
-  'channel.convert.text': 'Only its members will be able to find and read it. Bots whose manager is not a member leave. It cannot be made public again.',
+  'channel.convert.text':
+    'Only its members will be able to find and read it. Bots whose manager is not a member leave. It cannot be made public again.',
   'channel.convert.invites': 'Existing invite links will no longer add people to it.',
   'channel.unavailable': '{name} is no longer available.',
   'audit.make_private': '{by} made {channel} private',
   'error.channel_differs': 'This name now belongs to another channel. Nothing was changed.',
   'error.default_channel': 'A default channel cannot be private. Turn off “Default channel” first.',
-  'error.undo_pending': 'A change of this channel’s retention can still be undone. Undo it, or wait until it takes effect.',
+  'error.undo_pending':
+    'A change of this channel’s retention can still be undone. Undo it, or wait until it takes effect.',
 };

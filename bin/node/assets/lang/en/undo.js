@@ -2,8 +2,10 @@
 
 export const UNDO = {
   'undo.title': 'Undo period',
-  'undo.title.text': 'Deleted channels can be restored for this long. A shorter retention or undo period takes effect after it.',
-  'undo.suggestion': 'Without an undo period, one mistake can destroy a channel’s history in seconds. We recommend 7 days.',
+  'undo.title.text':
+    'Deleted channels can be restored for this long. A shorter retention or undo period takes effect after it.',
+  'undo.suggestion':
+    'Without an undo period, one mistake can destroy a channel’s history in seconds. We recommend 7 days.',
   'undo.off': 'Off',
   'undo.deletion': 'The channel disappears for everyone, with its messages and files.',
   'undo.retention': 'A shorter period deletes nothing yet, and is listed in Activity.',
@@ -11,7 +13,8 @@ export const UNDO = {
   'undo.effective': 'It takes effect then.',
   'undo.erased': 'The content is erased from all disks by {time}.',
   'undo.private': 'a private channel',
-  'undo.leave': 'You are the last member. If you leave, this private channel is deleted with all its messages and files.',
+  'undo.leave':
+    'You are the last member. If you leave, this private channel is deleted with all its messages and files.',
   'undo.left': 'You were the last member, so {name} was deleted.',
   'undo.action.leave': '{by} left {channel} as its last member, which deleted it',
   'undo.action.delete_channel': '{by} deleted {channel}',
@@ -19,7 +22,8 @@ export const UNDO = {
   'undo.action.retention': '{by} is shortening message retention to {time}',
   'undo.action.file_retention': '{by} is shortening file retention to {time}',
   'undo.action.undo_within': '{by} is setting the undo period to “{time}”',
-  'undo.take_over': 'The account of its last member is deleted. If you restore this private channel, you become its only member and can read its history. The audit log records that.',
+  'undo.take_over':
+    'The account of its last member is deleted. If you restore this private channel, you become its only member and can read its history. The audit log records that.',
   'audit.take_over_channel': '{by} restored and joined a private channel of the deleted account {user_name}',
   'undo.act': 'Undo',
   'undo.restore': 'Restore channel',
