@@ -53,18 +53,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "replay-confirms-nothing",
         removed: "installing a checkpoint whose replay agrees",
         caught: Disputes(100),
-        changes: &[(RUNTIME, "else if «self.markers.is_disputed()» { Verdict::Disputed", "true")],
+        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»,", "true")],
     },
     Mutant {
         trap: None,
         name: "disputed-checkpoint-installed",
         removed: "installing no checkpoint that a voter disputes",
         caught: Disputes(200),
-        changes: &[(
-            RUNTIME,
-            "else if self.markers.is_disputed() { «Verdict::Disputed»",
-            "written.into()",
-        )],
+        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»,", "false")],
     },
     Mutant {
         trap: None,

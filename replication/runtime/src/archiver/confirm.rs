@@ -4,12 +4,19 @@
 //! computation is a peer's, or the node's own replay. Purging, erasing and offering to peers all follow the
 //! installation. So no installed checkpoint has a flipped bit, a rebuild from one heals, and a copy spreads nothing.
 //!
+//! A checkpoint that loads, and that a majority of the voters confirms, is installed at once. Otherwise the node
+//! replays, and the first row that applies decides:
+//!
 //! | Evidence | Result |
 //! |---|---|
-//! | A majority of the voters has the same checksum. | It is installed. |
-//! | The replay differs. | The node rebuilds its state. |
-//! | The replay agrees, and no voter differs. | It is installed, so that erasure never waits for an absent peer. |
-//! | The replay agrees, but a voter differs. | It is deleted. Either that voter heals, or the versions differ. |
+//! | The replay differs, or there is none and the node is outvoted. A rebuild is allowed. | The state is rebuilt. |
+//! | The replay differs. | The check fails. |
+//! | The checkpoint does not load. | The check fails. |
+//! | A majority has confirmed it meanwhile. | It is installed. |
+//! | The replay has failed. | The check fails. |
+//! | A voter differs. | It is deleted. Either that voter heals, or the versions differ. |
+//! | The replay agrees. | It is installed, so that erasure never waits for an absent peer. |
+//! | The replay's base or an entry is lost. | It is installed, because the live state is the only copy. |
 //!
 //! An outvoted node whose replay agrees discards nothing, because it may be the only right one.
 
@@ -47,6 +54,31 @@ pub(super) enum Verdict {
     Failed(CheckError),
     Disputed,
     Rebuild,
+}
+
+/// What is known about a checkpoint after the replay.
+#[derive(Default)]
+struct Evidence {
+    /// The state is wrong, and a rebuild is allowed.
+    needs_rebuild: bool,
+    /// The checkpoint does not load, or a majority has confirmed it.
+    is_settled: bool,
+    is_disputed: bool,
+}
+
+impl Evidence {
+    /// The table in this module's description. `None` leaves the verdict to the load check.
+    fn verdict(&self, replayed: Option<Replayed>) -> Option<Verdict> {
+        match replayed {
+            _ if self.needs_rebuild => Some(Verdict::Rebuild),
+            Some(Replayed::Differs) => Some(Verdict::Failed(CheckError::Unreproduced)),
+            _ if self.is_settled => None,
+            Some(Replayed::Failed(error)) => Some(Verdict::Failed(error)),
+            Some(Replayed::Same | Replayed::NoBase(_) | Replayed::NoEntry(_)) | None => {
+                self.is_disputed.then_some(Verdict::Disputed)
+            }
+        }
+    }
 }
 
 /// The outcomes that outlast a process.
@@ -113,24 +145,15 @@ impl Worker {
                 self.context.history.queue().findings.outvoted() != Outvoted::No
             }
         };
-        let differs = replayed == Some(Replayed::Differs);
-        if differs {
+        if replayed == Some(Replayed::Differs) {
             self.context.history.queue().findings.unreproduced = Some(state.at().index.0);
         }
-        Ok(if is_wrong && self.may_rebuild() {
-            Verdict::Rebuild
-        } else if differs {
-            Verdict::Failed(CheckError::Unreproduced)
-        } else if written.file.is_err() || self.is_confirmed() {
-            written.into()
-        } else if let Some(Replayed::Failed(error)) = replayed {
-            Verdict::Failed(error)
-        } else if self.markers.is_disputed() {
-            Verdict::Disputed
-        } else {
-            // If the base or an entry is lost, the live state is the only copy.
-            written.into()
-        })
+        let evidence = Evidence {
+            needs_rebuild: is_wrong && self.may_rebuild(),
+            is_settled: written.file.is_err() || self.is_confirmed(),
+            is_disputed: self.markers.is_disputed(),
+        };
+        Ok(evidence.verdict(replayed).unwrap_or_else(|| written.into()))
     }
 
     /// Makes the next start build the state from the installed checkpoint and the log.
@@ -253,6 +276,36 @@ impl Worker {
             Replayed::Same | Replayed::Differs | Replayed::NoBase(None) | Replayed::Failed(_) => {
                 Ok(false)
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_row_that_applies_decides() {
+        let disputed = || Evidence { is_disputed: true, ..Evidence::default() };
+        let settled = || Evidence { is_settled: true, ..disputed() };
+        let failed = || Some(Replayed::Failed(CheckError::Unreproduced));
+        for (evidence, replayed, expected) in [
+            (Evidence { needs_rebuild: true, ..settled() }, Some(Replayed::Differs), "rebuild"),
+            (settled(), Some(Replayed::Differs), "failed"),
+            (settled(), failed(), "as loaded"),
+            (disputed(), failed(), "failed"),
+            (disputed(), Some(Replayed::Same), "disputed"),
+            (disputed(), None, "disputed"),
+            (Evidence::default(), Some(Replayed::Same), "as loaded"),
+            (Evidence::default(), None, "as loaded"),
+        ] {
+            let found = match evidence.verdict(replayed) {
+                Some(Verdict::Rebuild) => "rebuild",
+                Some(Verdict::Failed(_)) => "failed",
+                Some(Verdict::Disputed) => "disputed",
+                Some(Verdict::Install(_)) | None => "as loaded",
+            };
+            assert_eq!(found, expected);
         }
     }
 }
