@@ -53,18 +53,6 @@ pub const FRAME_BYTES_MAX: usize = APPEND_BYTES_MAX + 256;
 /// The format that this build writes, and the newest that it can read.
 pub const FORMAT: u8 = 1;
 
-/// The protocol version from which nodes compare their lineages.
-#[cfg(feature = "quic")]
-pub(crate) const LINEAGE_VERSION: u16 = 4;
-
-/// The protocol version from which nodes exchange presence packets.
-#[cfg(feature = "quic")]
-pub(crate) const PRESENCE_VERSION: u16 = 5;
-
-/// The protocol version from which nodes forward proposals in batches.
-#[cfg(feature = "quic")]
-pub(crate) const BATCH_VERSION: u16 = 6;
-
 const MAGIC: u8 = 0x48;
 const LENGTH_BYTES: usize = 4;
 const HEADER_BYTES: usize = 2;
@@ -91,37 +79,6 @@ pub enum Packet {
     TransferResponse(TransferResponse),
     /// Presence and typing of the sender's users, opaque to this crate.
     Presence(Bytes),
-}
-
-#[cfg(feature = "quic")]
-impl Packet {
-    /// The oldest protocol version that knows this packet.
-    pub(crate) const fn version(&self) -> u16 {
-        match self {
-            Self::Core(Message::Watermark(_) | Message::RolledBack { .. }) => 2,
-            Self::Core(
-                Message::Shrink(_)
-                | Message::Reconfigure { change: Change::Set(_), .. }
-                | Message::Forwarded { outcome: Err(crate::ProposeError::Unsupported), .. },
-            ) => 3,
-            Self::Core(
-                Message::Lineage(_)
-                | Message::Append { epoch: Some(_), .. }
-                | Message::RepairRequest { epoch: Some(_), .. },
-            ) => LINEAGE_VERSION,
-            Self::Presence(_) => PRESENCE_VERSION,
-            Self::Core(Message::ForwardBatch { .. } | Message::ForwardedBatch { .. }) => {
-                BATCH_VERSION
-            }
-            Self::Hello(_)
-            | Self::Core(_)
-            | Self::Report(_)
-            | Self::GenesisRequest
-            | Self::Genesis(_)
-            | Self::TransferRequest(_)
-            | Self::TransferResponse(_) => 1,
-        }
-    }
 }
 
 /// The sender's identity and protocol versions. Its encoding is the same in all formats.

@@ -120,8 +120,6 @@ pub(crate) struct Core {
     pub(crate) disk_space: DiskSpace,
     /// Selects the commands that are accepted although the disk is short of space.
     pub(crate) reserve_filter: Option<ReserveFilter>,
-    /// See [`Replica::set_dispute_marker`](crate::Replica::set_dispute_marker).
-    pub(crate) dispute_marker: fn(u16) -> Option<Vec<u8>>,
     /// Whether a graceful shutdown is in progress.
     pub(crate) shutting_down: bool,
     /// The time at which this node began waiting to be removed before shutdown; `None` if it need not wait.
@@ -240,7 +238,6 @@ impl Core {
             fetches: 0,
             disk_space: DiskSpace::Enough,
             reserve_filter: None,
-            dispute_marker: |_| None,
             shutting_down: false,
             shutdown_wait_since: None,
             draining: false,

@@ -220,8 +220,6 @@ pub enum Input {
         /// The change.
         event: LinkEvent,
     },
-    /// The process at the other end of a new link speaks a protocol version that cannot compare lineages.
-    OldProtocol(VoterId),
     /// A state transfer found that this peer's checkpoint belongs to another history.
     ForkedCheckpoint {
         /// The peer that offered the checkpoint.

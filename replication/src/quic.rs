@@ -92,12 +92,6 @@ pub enum Event {
         /// The response.
         response: TransferResponse,
     },
-    /// A new link's peer speaks a protocol version that cannot compare lineages. This event follows the link's
-    /// [`LinkEvent::Up`]. It is also sent for guests.
-    OldProtocol {
-        /// The peer.
-        from: VoterId,
-    },
     /// A peer rejected this process, because two processes are running from copies of one data directory.
     DuplicateProcess {
         /// The peer that refused it.

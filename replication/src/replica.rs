@@ -244,12 +244,6 @@ impl Replica {
         self.core.lead.as_ref().and_then(|_| self.core.timestamp(now)).map(|it| it.us)
     }
 
-    /// Sets the source of a short command that the leader appends before each batch whose timestamp may be too early:
-    /// the clocks that it knows disagree, and the unknown ones would decide. The argument is the feature level.
-    pub const fn set_dispute_marker(&mut self, marker: fn(u16) -> Option<Vec<u8>>) {
-        self.core.dispute_marker = marker;
-    }
-
     /// Whether a configuration names this store, even one that is not in the local log yet.
     #[must_use]
     pub fn is_named(&self) -> bool {
@@ -309,10 +303,6 @@ impl Replica {
             Input::Link { peer, event: LinkEvent::Lost } => {
                 self.core.end_comparison(peer);
                 self.link_lost(now, peer, effects);
-            }
-            Input::OldProtocol(id) => {
-                self.core.skip_comparison(id);
-                self.update_trust(now, id, effects);
             }
             Input::ForkedCheckpoint { from, fork } => {
                 self.core.on_forked_checkpoint(from, fork, effects);

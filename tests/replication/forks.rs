@@ -169,22 +169,6 @@ fn an_epoch_that_cannot_be_read_is_no_mismatch() {
     assert!(one.replica.trusts(voter(2)));
 }
 
-#[test]
-fn a_peer_with_an_older_protocol_is_trusted_and_gets_no_epochs() {
-    let mut one = linked(boot(3, 6));
-    one.receive(2, heartbeat(2, 0, 1));
-    let effects = one.input(Input::OldProtocol(voter(2)));
-    assert_matches!(sent(&effects)[..], [Message::HeartbeatResponse { .. }], "{effects:?}");
-    let lost =
-        FaultyRange { first: 5, last: 5, term_min: 2, term_max: 2, kind: FaultyKind::Corrupt };
-    let effects = one.input(Input::Damaged { ranges: vec![lost] });
-    assert_matches!(
-        sent(&effects)[..],
-        [Message::RepairRequest { epoch: None, .. }],
-        "{effects:?}"
-    );
-}
-
 /// The entries above the stored commit index have the leader's indexes and terms, and other contents.
 #[test]
 fn an_uncommitted_tail_of_another_history_is_dropped_and_never_reused() {

@@ -65,11 +65,10 @@ fn two_wrong_clocks_of_five_do_not_move_log_time() {
 }
 
 #[test]
-fn a_disputed_timestamp_is_marked_before_each_batch_and_is_not_published() {
+fn a_disputed_timestamp_is_used_but_not_published() {
     let mut one = Harness::elected(bound_boot(5, 1, Vec::new()));
-    one.replica.set_dispute_marker(|_| Some(b"!".to_vec()));
     one.receive(2, heartbeat_response(2, 1, EPOCH.since(millis(3_600_000))));
-    for (node, expected) in [(3, "!xx"), (3, "!xx"), (4, "xx")] {
+    for node in [3, 3, 4] {
         one.receive(node, heartbeat_response(2, 1, EPOCH));
         let (now, mut effects) = (Now { monotonic: one.now, wall: one.wall }, Vec::new());
         let batch = BatchInput::Proposals { first: ProposalId(1), bodies: vec!["x".into(); 2] };
@@ -78,7 +77,7 @@ fn a_disputed_timestamp_is_marked_before_each_batch_and_is_not_published() {
             panic!("it knows a majority of the clocks");
         };
         let bodies = entries.iter().flat_map(|entry| split_stamp(&entry.payload).unwrap().1);
-        assert!(bodies.eq(expected.bytes()), "{entries:?}");
+        assert!(bodies.eq(b"xx".iter().copied()), "{entries:?}");
         let is_agreed = node == 4;
         assert_eq!(one.replica.clock_us(now), is_agreed.then_some(EPOCH.0));
     }

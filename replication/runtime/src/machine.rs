@@ -20,6 +20,10 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// A description of a command's effect, for the [`Observer`](crate::Observer). Use `()` if you have none.
     type Event: Send;
 
+    /// The feature level to which a cluster rises even while an operator holds it. Set it to the lowest level that this
+    /// version still serves.
+    const FLOOR_LEVEL: u16 = 0;
+
     /// Whether the state is a database in [`Chunks::directory`], instead of a value in memory. The crate's section
     /// [A state on disk](crate#a-state-on-disk) has the rules.
     ///
@@ -130,13 +134,6 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     #[must_use]
     fn describe(command: &[u8]) -> String {
         format!("a command of {} bytes", command.len())
-    }
-
-    /// A short command that the leader appends before commands whose timestamps may be too early, at this feature level.
-    /// That happens while it knows only some of the voters' clocks, and those disagree.
-    #[must_use]
-    fn dispute_marker(_level: u16) -> Option<Vec<u8>> {
-        None
     }
 
     /// Whether a command is still accepted when the disks are nearly full, because it frees space.

@@ -205,8 +205,7 @@ impl<H: Host> Node<H> {
     /// # Errors
     /// See [`Node::step`].
     pub fn start(&mut self, space: FreeSpace) -> Result<(), CoreError> {
-        self.replica.set_level_floor(self.shared.reports.hold.floor);
-        self.replica.set_dispute_marker(H::Machine::dispute_marker);
+        self.replica.set_level_floor(self.shared.reports.hold.floor.max(H::Machine::FLOOR_LEVEL));
         self.update_level_hold(&self.replica.status().config);
         self.check_corruption()?;
         self.renew_entropy();

@@ -14,7 +14,6 @@ pub mod health;
 pub mod links;
 mod overview;
 pub mod problems;
-pub mod runtime_level;
 mod setup;
 pub mod storage;
 mod voter_view;
@@ -94,6 +93,7 @@ pub struct ReportExtension {
     pub setup: Option<SetupReport>,
     pub storage: StorageReport,
     pub check: CheckReport,
+    /// Always 1. The previous release refuses `set-address` while a member reports less.
     pub runtime_level: u16,
     pub comparison: ComparisonReport,
     pub change: ChangeReport,

@@ -68,8 +68,6 @@ struct Peer {
 enum Comparison {
     Pending,
     Finished,
-    /// The peer speaks an older protocol.
-    Unsupported,
 }
 
 /// A change in whether the core may talk to a peer.
@@ -172,7 +170,7 @@ impl Core {
         (level >= LINEAGE_LEVEL).then(|| EpochId(id.max(EpochId::GENESIS.0 + 1)))
     }
 
-    /// The epoch of the local log around `index`, for a message to `to`; `None` if that node cannot read it.
+    /// The epoch of the local log around `index`, for a message to `to`; `None` until the histories are compared.
     pub(super) fn epoch_for(&self, to: NodeId, index: Index) -> Option<EpochSpan> {
         let comparison = self.forks.peers.get(&to)?.comparison;
         self.log.epoch(index).filter(|_| comparison == Comparison::Finished)
@@ -189,12 +187,6 @@ impl Core {
             Some(peer) => (peer.is_linked, peer.serves_until) = (false, Micros(0)),
             None => drop(self.forks.peers.remove(&node)),
         }
-    }
-
-    /// The peer cannot compare lineages. Only term checks and the checks of a state transfer then guard against a
-    /// fork.
-    pub(crate) fn skip_comparison(&mut self, id: VoterId) {
-        self.forks.peer(id).comparison = Comparison::Unsupported;
     }
 
     /// Returns the message if it can be handled now. Otherwise buffers it until the comparison ends, or drops it.
@@ -247,8 +239,6 @@ impl Core {
         let is_decisive = span.is_some_and(|span| span.covers(shared)) || report.is_unknown;
         if is_decisive || conflict.is_some() {
             peer.comparison = Comparison::Finished;
-        } else if peer.comparison == Comparison::Unsupported {
-            peer.comparison = Comparison::Pending;
         }
         let has_changed = before != peer.fork().map(|fork| fork.differs_at);
         let is_pending = peer.comparison == Comparison::Pending && peer.fork().is_none();
@@ -308,10 +298,7 @@ impl Core {
     pub(crate) fn report_lineage(&mut self, now: Now, effects: &mut Effects) {
         let epoch = self.log.epoch(self.commit).map(|span| span.first);
         let is_new_epoch = std::mem::replace(&mut self.forks.reported_epoch, epoch) != epoch;
-        let is_due = |peer: &Peer| {
-            peer.comparison != Comparison::Unsupported
-                && (is_new_epoch || peer.report_at <= now.monotonic)
-        };
+        let is_due = |peer: &Peer| is_new_epoch || peer.report_at <= now.monotonic;
         for peer in self.forks.peers.values().filter(|peer| is_due(peer)) {
             self.send_report(peer, self.serves(now), effects);
         }
@@ -389,8 +376,6 @@ impl Core {
 
     /// The time of the next report. A forked peer gets them often enough to end the grace period on time.
     pub(crate) fn lineage_deadline(&self) -> Option<Micros> {
-        let peers = self.forks.peers.values();
-        let peers = peers.filter(|peer| peer.comparison != Comparison::Unsupported);
-        peers.map(|peer| peer.report_at).min()
+        self.forks.peers.values().map(|peer| peer.report_at).min()
     }
 }

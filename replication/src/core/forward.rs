@@ -64,7 +64,7 @@ impl Core {
         bodies: impl IntoIterator<Item = Bytes>,
         effects: &mut Effects,
     ) {
-        let mut timestamp = self.timestamp(now);
+        let timestamp = self.timestamp(now);
         for (id, body) in (first.0..=u64::MAX).map(ProposalId).zip(bodies) {
             // A lane that overflows closes the link to the leader.
             let is_lane_busy =
@@ -74,7 +74,7 @@ impl Core {
             } else if self.proposals.len() >= self.limits.pending_proposals_max || is_lane_busy {
                 Err(ProposeError::Busy)
             } else if self.lead.is_some() {
-                self.append_command(now, &mut timestamp, body, effects)
+                self.append_command(now, timestamp, body, effects)
                     .map(|at| self.proposals.record_append(at, id, effects))
             } else {
                 self.forward(now, id, body, effects)
@@ -142,9 +142,9 @@ impl Core {
         if !self.forwards_seen.is_new(from.node, from.request_id) {
             return;
         }
-        let (before, mut timestamp) = (self.responses.len(), self.timestamp(now));
+        let (before, timestamp) = (self.responses.len(), self.timestamp(now));
         for (id, body) in (from.request_id..=u64::MAX).zip(bodies) {
-            let outcome = self.append_command(now, &mut timestamp, body, effects);
+            let outcome = self.append_command(now, timestamp, body, effects);
             let response = match (outcome, self.responses[before..].last_mut()) {
                 (Ok(_), Some((_, Message::ForwardedBatch { count, .. }))) if *count < u16::MAX => {
                     *count += 1;
@@ -186,7 +186,7 @@ impl Core {
         if !self.forwards_seen.is_new(from.node, from.request_id) {
             return;
         }
-        let outcome = self.append_command(now, &mut self.timestamp(now), body, effects);
+        let outcome = self.append_command(now, self.timestamp(now), body, effects);
         self.responses.push((from.node, Message::Forwarded { id: from.request_id, outcome }));
     }
 
@@ -211,7 +211,7 @@ impl Core {
     fn append_command(
         &mut self,
         now: Now,
-        timestamp: &mut Option<Timestamp>,
+        timestamp: Option<Timestamp>,
         body: Bytes,
         effects: &mut Effects,
     ) -> Result<EntryId, ProposeError> {
@@ -235,31 +235,14 @@ impl Core {
         if waiting > self.limits.uncommitted_bytes_max {
             return Err(ProposeError::Busy);
         }
-        let timestamp = timestamp.as_mut().ok_or(ProposeError::NoLeader)?;
-        // The marker precedes the batch's first command, so no command commits without it.
-        if std::mem::take(&mut timestamp.is_disputed)
-            && let Some(marker) = (self.dispute_marker)(self.level())
-        {
-            self.append_stamped(now, timestamp.us, &marker, effects);
-        }
-        Ok(self.append_stamped(now, timestamp.us, &body, effects))
-    }
-
-    fn append_stamped(
-        &mut self,
-        now: Now,
-        timestamp: u64,
-        body: &[u8],
-        effects: &mut Effects,
-    ) -> EntryId {
-        let size_bytes = body.len() + STAMP_BYTES;
+        let timestamp = timestamp.ok_or(ProposeError::NoLeader)?.us;
         if self.payloads.capacity() < size_bytes {
             self.payloads = BytesMut::with_capacity(size_bytes.max(PAYLOADS_BYTES));
         }
         self.payloads.put_u64_le(timestamp);
-        self.payloads.put_slice(body);
+        self.payloads.put_slice(&body);
         let payload = self.payloads.split().freeze();
-        self.append_own(now, EntryKind::Command, payload, effects)
+        Ok(self.append_own(now, EntryKind::Command, payload, effects))
     }
 }
 

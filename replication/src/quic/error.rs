@@ -89,7 +89,9 @@ pub(super) enum LinkError {
     GuestLimit(NodeId),
     #[error("the hello claims {claimed}, which does not match the certificate")]
     ForgedHello { claimed: String },
-    #[error("the peer supports protocol versions {min} to {max}, but this node uses {ours}")]
+    #[error(
+        "the peer supports protocol versions {min} to {max}, but this node uses {ours}: stop all nodes, upgrade them and start them"
+    )]
     Version { min: u16, max: u16, ours: u16 },
     #[error("another connection to this peer takes precedence")]
     Duplicate,

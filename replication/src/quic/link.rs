@@ -30,14 +30,14 @@ use super::{
     peer::{GuestSlot, Node, Peer},
 };
 use crate::{
-    Lane, LinkEvent, Message,
+    Lane, LinkEvent,
     codec::{self, Hello, Packet},
 };
 
-/// The oldest protocol version spoken.
-pub(super) const VERSION_MIN: u16 = 1;
+/// The oldest protocol version spoken, which is that of the previous release.
+pub(super) const VERSION_MIN: u16 = 6;
 /// The newest protocol version spoken.
-pub(super) const VERSION_MAX: u16 = codec::BATCH_VERSION;
+pub(super) const VERSION_MAX: u16 = 6;
 
 /// The send queue limit of the presence lane: one packet of the largest size, and the small ones that follow it.
 const PRESENCE_QUEUE_BYTES: usize = codec::PRESENCE_BYTES_MAX + 256 * 1024;
@@ -70,8 +70,6 @@ pub(super) struct Link {
     /// The time at which the hello exchange finished.
     pub(super) since: Instant,
     pub(super) connection: Connection,
-    /// The newest protocol version that both sides speak.
-    version: u16,
     lanes: [Queue; 3],
     presence: Queue,
     /// The byte counter of the peer's bulk lane. Streams carry no name, so its first transfer response identifies it.
@@ -87,14 +85,6 @@ impl fmt::Debug for Link {
 impl Link {
     /// Queues a packet. Closes the connection if the lane is full.
     pub(super) fn send(&self, lane: Lane, packet: Packet, last_append: &LastAppend) {
-        if packet.version() > self.version {
-            if let Packet::Core(Message::ForwardBatch { id, bodies }) = packet {
-                for (id, body) in (id..).zip(bodies) {
-                    self.send(lane, Packet::Core(Message::Forward { id, body }), last_append);
-                }
-            }
-            return;
-        }
         let frame = match last_append.encode(packet) {
             Ok(frame) => frame,
             Err(error) => {
@@ -110,22 +100,13 @@ impl Link {
 
     /// Queues a presence packet, or drops it if its lane is full.
     pub(super) fn send_presence(&self, bytes: Bytes) {
-        let packet = Packet::Presence(bytes);
-        if packet.version() > self.version {
-            return;
-        }
-        match codec::encode(&packet).map(|frame| self.presence.push(frame)) {
+        match codec::encode(&Packet::Presence(bytes)).map(|frame| self.presence.push(frame)) {
             Ok(Ok(())) => {}
             Ok(Err(Full)) => debug!(peer = %self.voter, "the presence lane is full"),
             Err(error) => {
                 tracing::error!(peer = %self.voter, %error, "dropped a packet: this is a bug");
             }
         }
-    }
-
-    /// Whether the peer's protocol version can compare lineages.
-    pub(super) const fn has_lineage(&self) -> bool {
-        self.version >= codec::LINEAGE_VERSION
     }
 
     pub(super) fn close(&self, code: CloseCode, reason: &str) {
@@ -264,7 +245,6 @@ async fn exchange_hellos(
         },
         since: Instant::now(),
         connection: connection.clone(),
-        version: hello.version_max.min(VERSION_MAX),
         lanes: [
             Queue::new(node.queues.control_bytes),
             Queue::new(node.queues.log_bytes),
@@ -313,10 +293,7 @@ async fn run(
     writers.spawn(write(Arc::clone(link), Lane::Control, Some(sender)));
     writers.spawn(write(Arc::clone(link), Lane::Log, None));
     writers.spawn(write(Arc::clone(link), Lane::Bulk, None));
-    // An older peer allows only three streams, which the other lanes need.
-    if link.version >= codec::PRESENCE_VERSION {
-        writers.spawn(write_presence(Arc::clone(link)));
-    }
+    writers.spawn(write_presence(Arc::clone(link)));
     // Incoming packets are handled the same on every lane.
     let mut readers = JoinSet::new();
     for reader in [Some(reader), None, None, None] {

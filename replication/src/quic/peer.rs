@@ -253,15 +253,6 @@ impl Node {
         }
     }
 
-    /// Notifies the driver if the peer cannot compare lineages, so that the core does not wait for that.
-    async fn report_protocol(&self, link: &Link) -> Result<(), LinkError> {
-        if link.has_lineage() {
-            Ok(())
-        } else {
-            self.emit(Event::OldProtocol { from: link.voter }).await
-        }
-    }
-
     async fn emit(&self, event: Event) -> Result<(), LinkError> {
         if self.closed.load(Ordering::Relaxed) {
             return Err(LinkError::NoDriver);
@@ -288,7 +279,7 @@ impl Peer {
     /// Remembers the address of a link that came up, if the peer is listed under a name.
     pub(super) fn record_link(&self, node: &Node, link: &Link) {
         self.set_failure(None);
-        // A process with epoch 0 is only fetching its data. Older versions do that from a temporary port.
+        // A process with epoch 0 is only fetching its data.
         let is_name = |address: &String| link.epoch > 0 && address.parse::<SocketAddr>().is_err();
         let Some(name) = self.addresses().into_iter().find(is_name) else { return };
         let mut remote = link.connection.remote_address();
@@ -329,11 +320,7 @@ impl Peer {
         let is_reported = guest.is_none() || node.reports_guests();
         *delivery = Some(ActiveLink { link: link.id, guest });
         self.linked.send_replace(true);
-        if is_reported {
-            self.emit_link_up(node, link).await
-        } else {
-            node.report_protocol(link).await
-        }
+        if is_reported { self.emit_link_up(node, link).await } else { Ok(()) }
     }
 
     /// Whether another live process with the same identity is connected. If so, the new one runs from a copy of the
@@ -348,8 +335,7 @@ impl Peer {
     }
 
     async fn emit_link_up(&self, node: &Node, link: &Link) -> Result<(), LinkError> {
-        node.emit(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await?;
-        node.report_protocol(link).await
+        node.emit(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await
     }
 
     /// Upgrades a guest connected over `link` to a full peer.

@@ -2,7 +2,6 @@
 //! simulated network on virtual time.
 
 mod fixtures;
-mod forward_batches;
 mod guests;
 mod hostile_clients;
 #[cfg(feature = "simulated-network")]

@@ -126,7 +126,6 @@ async fn request_genesis(
                         | Event::Presence { .. }
                         | Event::GenesisRequest { .. }
                         | Event::TransferRequest { .. }
-                        | Event::OldProtocol { .. }
         | Event::DuplicateProcess { .. }
                         | Event::TransferResponse { .. } => {}
                     },

@@ -45,7 +45,7 @@ impl ResyncPeers {
             PeerEvent::Packet(peer, Packet::TransferResponse(response)) => {
                 self.history.on_response(peer.node, response);
             }
-            PeerEvent::Packet(..) | PeerEvent::OldProtocol(_) | PeerEvent::DuplicateProcess(_) => {}
+            PeerEvent::Packet(..) | PeerEvent::DuplicateProcess(_) => {}
         }
     }
 

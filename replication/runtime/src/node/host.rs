@@ -102,8 +102,6 @@ pub trait Host: Sized {
 pub enum PeerEvent {
     Packet(VoterId, Packet),
     Link(NodeId, LinkEvent),
-    /// The peer's protocol version lacks the comparison of histories.
-    OldProtocol(VoterId),
     /// This peer is connected to another process with this node's identity.
     DuplicateProcess(NodeId),
 }

@@ -14,7 +14,6 @@ impl<H: Host> Node<H> {
         match event {
             PeerEvent::Packet(from, packet) => self.on_packet(from, packet),
             PeerEvent::Link(peer, event) => self.on_link(peer, event),
-            PeerEvent::OldProtocol(from) => self.push_input(Input::OldProtocol(from)),
             PeerEvent::DuplicateProcess(by) => self.halted = Some(Halt::DuplicateProcess { by }),
         }
     }

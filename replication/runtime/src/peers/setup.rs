@@ -20,20 +20,19 @@ pub struct SetupReport {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LastKnown {
     pub(super) level: u16,
-    pub(super) runtime_level: u16,
     hold: Hold,
 }
 
 impl LastKnown {
     pub(super) fn of(report: &Report) -> Self {
         let hold = report.extension.setup.map(|setup| setup.hold).unwrap_or_default();
-        Self { level: report.level, runtime_level: report.extension.runtime_level, hold }
+        Self { level: report.level, hold }
     }
 }
 
 impl Report {
     pub fn with_setup(mut self, reports: &Reports) -> Self {
-        self.extension.runtime_level = super::runtime_level::SUPPORTED;
+        self.extension.runtime_level = 1;
         self.extension.setup =
             Some(SetupReport { hold: reports.hold.stored(), checksums: reports.checksums });
         self

@@ -69,14 +69,11 @@ impl VoterView {
         let report = self.leader.and_then(|leader| nodes.get(&NodeId(leader))?.report.as_ref());
         let Some((report, _)) = report else { return self };
         self.previous_voters.clone_from(&report.extension.change.previous_voters);
-        // Releases up to 0.6.0 do not report the previous voters.
-        let is_unreported = report.commit < self.voting.at.1 && self.previous_voters.is_none();
         // A report is older than the log, even on the leader. Only a majority is unaffected by a change that keeps
         // its voters.
         let own = Voting::new(&view.config, self.voting.at);
-        let is_replaced = view.config.predecessor.0 >= self.voting.at.1
+        self.has_unknown_change = view.config.predecessor.0 >= self.voting.at.1
             && (own.mode != VotingMode::Majority || own.voters != self.voting.voters);
-        self.has_unknown_change = is_unreported || is_replaced;
         self
     }
 }

@@ -12,10 +12,7 @@ use tokio::{
 use super::{
     Error, ErrorKind, RETRY_PAUSE, ReplicatedLog, Stopped, deadline, has_time_to_retry, identity,
 };
-use crate::{
-    StateMachine, datadir::level_hold::Hold, error::CoreError, node::Request,
-    peers::runtime_level::ADDRESSES_LEVEL,
-};
+use crate::{StateMachine, datadir::level_hold::Hold, error::CoreError, node::Request};
 
 /// Interval at which a drain request is repeated until the node confirms it.
 const DRAIN_RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -95,9 +92,8 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Stores the new `HOST:PORT` of a member that has moved, and returns an index at which that is in effect.
     ///
     /// # Errors
-    /// As [`change`](Self::change). The reason is [`ProposeError::Unsupported`] if the address is invalid, or a member
-    /// runs a version of this library before 0.6. It is [`ProposeError::AlreadyMember`] if another member has the
-    /// address, so two nodes swap theirs by way of a third.
+    /// As [`change`](Self::change). The reason is [`ProposeError::Unsupported`] if the address is invalid. It is
+    /// [`ProposeError::AlreadyMember`] if another member has the address, so two nodes swap theirs by way of a third.
     pub async fn set_address(
         &self,
         node: NodeId,
@@ -111,9 +107,6 @@ impl<S: StateMachine> ReplicatedLog<S> {
     fn check_change(&self, change: &Change) -> Result<(), ProposeError> {
         let Change::Add(new) = change else { return Ok(()) };
         let config = Arc::clone(&self.inner.core.borrow().config);
-        if change.sets_address() && self.inner.reports.runtime_level(&config) < ADDRESSES_LEVEL {
-            return Err(ProposeError::Unsupported);
-        }
         // The server has its own rules for addresses.
         if self.directory.is_none() {
             return Ok(());

@@ -242,7 +242,6 @@ impl From<quic::Event> for PeerEvent {
             quic::Event::TransferResponse { from, response } => {
                 Self::Packet(from, Packet::TransferResponse(response))
             }
-            quic::Event::OldProtocol { from } => Self::OldProtocol(from),
             quic::Event::DuplicateProcess { by } => Self::DuplicateProcess(by),
             quic::Event::Link { peer, event } => Self::Link(peer, event),
         }

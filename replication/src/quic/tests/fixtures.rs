@@ -164,7 +164,6 @@ impl Node {
                 | Event::Genesis { .. }
                 | Event::TransferRequest { .. }
                 | Event::TransferResponse { .. }
-                | Event::OldProtocol { .. }
                 | Event::DuplicateProcess { .. } => {}
             }
         }
@@ -262,5 +261,11 @@ impl RawClient {
 
 /// A valid hello from `node`.
 pub(super) fn hello(node: u64) -> Hello {
-    Hello { version_min: 1, version_max: 1, cluster: CLUSTER, from: voter(node), epoch: 1 }
+    Hello {
+        version_min: 1,
+        version_max: crate::quic::link::VERSION_MIN,
+        cluster: CLUSTER,
+        from: voter(node),
+        epoch: 1,
+    }
 }

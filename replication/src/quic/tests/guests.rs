@@ -118,17 +118,3 @@ async fn guests_are_bounded() {
     connected_guest(&ca, &mut one).await;
     assert_linked(&mut one, &mut two).await;
 }
-
-/// The core would otherwise wait for a lineage report that never comes.
-#[tokio::test]
-async fn a_peer_or_guest_with_an_older_protocol_is_announced() {
-    let ca = Ca::new();
-    let (mut one, _two) = pair(&ca).await;
-    let mut member = RawClient::connect(&one, &ca.node(3), 3).await;
-    member.hello(hello(3)).await;
-    one.up(3).await;
-    assert_eq!(one.event().await, Event::OldProtocol { from: voter(3) });
-    let mut guest = RawClient::connect(&one, &ca.node(9), 9).await;
-    guest.hello(hello(9)).await;
-    assert_eq!(one.event().await, Event::OldProtocol { from: voter(9) });
-}

@@ -137,8 +137,11 @@ async fn invalid_hellos_are_refused() {
         (Hello { from: VoterId { node: NodeId(1), ..valid.from }, ..valid }, CloseCode::Identity),
         (Hello { cluster: 7, ..valid }, CloseCode::Identity),
         (Hello { version_min: 8, version_max: 9, ..valid }, CloseCode::Version),
-        (Hello { version_min: 0, version_max: 0, ..valid }, CloseCode::Version),
-        (Hello { version_min: 1, version_max: 0, ..valid }, CloseCode::Version),
+        (
+            Hello { version_min: 1, version_max: crate::quic::link::VERSION_MIN - 1, ..valid },
+            CloseCode::Version,
+        ),
+        (Hello { version_min: 7, version_max: 6, ..valid }, CloseCode::Version),
     ];
     for (hello, code) in cases {
         let mut client = RawClient::connect(&one, &ca.node(3), 3).await;

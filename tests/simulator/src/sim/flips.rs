@@ -95,10 +95,6 @@ impl StateMachine for Machine {
         Chat::describe(command)
     }
 
-    fn dispute_marker(level: u16) -> Option<Vec<u8>> {
-        Chat::dispute_marker(level)
-    }
-
     fn may_use_reserve(command: &[u8]) -> bool {
         Chat::may_use_reserve(command)
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use election::NodeId;
 use replicated_log::node::PeerEvent;
-use replication::{LINEAGE_LEVEL, LinkEvent, codec::Packet};
+use replication::{LinkEvent, codec::Packet};
 
 use super::{
     event_loop::World,
@@ -87,9 +87,6 @@ impl World {
         }
         self.node_mut(at).peers.guests.insert(peer);
         self.running(at).runtime.node.host.links.insert(peer);
-        if self.nodes[&peer].build < LINEAGE_LEVEL {
-            self.on_peer(at, PeerEvent::OldProtocol(identity))?;
-        }
         Ok(())
     }
 
