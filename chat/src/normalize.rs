@@ -9,7 +9,6 @@ use alloc::{
     borrow::{Cow, ToOwned},
     format,
     string::String,
-    vec::Vec,
 };
 
 use crate::limits::has_byte;
@@ -123,23 +122,6 @@ pub fn control(text: &str) -> Option<String> {
     Some(format!("character {column}{line} is the control character U+{:04X}", u32::from(found)))
 }
 
-/// Decodes the contents of a file or pipe as UTF-8.
-///
-/// # Errors
-/// Returns a message that names the actual encoding, or the first invalid line.
-pub fn utf8(bytes: Vec<u8>) -> Result<String, String> {
-    String::from_utf8(bytes).map_err(|error| {
-        let bytes = error.as_bytes();
-        if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
-            return "it is UTF-16: save it as UTF-8".to_owned();
-        }
-        let before = bytes.get(..error.utf8_error().valid_up_to()).unwrap_or_default();
-        let line = before.iter().filter(|byte| **byte == b'\n').count().saturating_add(1);
-        let byte = bytes.get(before.len()).copied().unwrap_or_default();
-        format!("line {line} is not UTF-8 (byte 0x{byte:02X}): save it as UTF-8")
-    })
-}
-
 /// Describes the first typographic quote, space or hyphen in a configuration line, as inserted by word processing
 /// software or web pages. Quoted strings and comments are not checked.
 #[must_use]
@@ -234,10 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn encoding_errors_and_typographic_characters_are_located() {
-        assert_eq!(utf8(b"one\xc3\xa4".to_vec()).unwrap(), "one\u{e4}");
-        assert!(utf8(b"one\ntw\xe4\n".to_vec()).unwrap_err().starts_with("line 2 "));
-        assert!(utf8(b"\xff\xfeo\0".to_vec()).unwrap_err().contains("UTF-16"));
+    fn typographic_characters_are_located() {
         for (line, expected) in [
             ("name = \u{201c}team\u{201d}", "character 8 is \u{201c}: write a plain \""),
             ("name = \u{2018}team\u{2019}", "character 8 is \u{2018}: write a plain '"),

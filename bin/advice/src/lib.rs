@@ -7,11 +7,13 @@
 
 mod conditions;
 mod site;
+mod size;
 mod step;
 #[cfg(test)]
 mod tests;
 
 pub use self::{
     site::{Own, PACKAGED_DIR, Site},
+    size::format_size,
     step::{Action, Advice, On, When, list, nodes},
 };

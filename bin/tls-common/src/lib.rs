@@ -7,7 +7,7 @@ use rustls::crypto::{
     ring::{self, kx_group},
 };
 
-pub use self::pem::read_pem;
+pub use self::pem::{read_pem, replace_certificate};
 
 /// The cryptography for a TLS server. `ARCHITECTURE.md` explains why it is ring.
 ///

@@ -4,19 +4,28 @@
 use std::{
     collections::BTreeMap,
     fs,
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
-    net::{SocketAddr, TcpListener, TcpStream},
+    io::{self, Write as _},
+    net::{SocketAddr, TcpListener},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicU64, Ordering::Relaxed},
     },
     thread::{self, JoinHandle},
 };
 
+use axum::{
+    Router,
+    body::Bytes,
+    extract::{DefaultBodyLimit, State},
+    http::{HeaderMap, Method, StatusCode, Uri, header::DATE},
+    response::IntoResponse,
+    serve::ListenerExt as _,
+};
 use jiff::{SignedDuration, Timestamp, fmt::rfc2822::DateTimePrinter};
 use reqwest::Url;
 use tempfile::TempDir;
+use tokio::{runtime::Builder, sync::oneshot};
 
 /// The contents of a credentials file for it.
 pub const CREDENTIALS: &str =
@@ -59,7 +68,8 @@ pub struct S3 {
     /// The address on which it listens.
     pub address: SocketAddr,
     shared: Arc<Shared>,
-    acceptor: Option<JoinHandle<()>>,
+    /// Dropping the sender stops the thread.
+    server: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
 
 struct Shared {
@@ -67,7 +77,6 @@ struct Shared {
     page_keys: usize,
     fault: Mutex<Fault>,
     received_bytes: AtomicU64,
-    is_stopped: AtomicBool,
 }
 
 impl S3 {
@@ -89,23 +98,27 @@ impl S3 {
         let listener = TcpListener::bind(address).expect("a port");
         let (dir, fault) =
             (tempfile::tempdir().expect("a directory"), Mutex::<Fault>::new(Arc::new(|_| None)));
-        let shared = Arc::new(Shared {
-            dir,
-            page_keys,
-            fault,
-            received_bytes: AtomicU64::new(0),
-            is_stopped: AtomicBool::new(false),
-        });
+        let shared = Arc::new(Shared { dir, page_keys, fault, received_bytes: AtomicU64::new(0) });
         let (address, own) = (listener.local_addr().expect("an address"), Arc::clone(&shared));
-        let acceptor = thread::spawn(move || {
-            for stream in
-                listener.incoming().flatten().take_while(|_| !own.is_stopped.load(Relaxed))
-            {
-                let shared = Arc::clone(&own);
-                thread::spawn(move || shared.serve(&stream));
-            }
+        listener.set_nonblocking(true).expect("a socket");
+        let (stop, stopped) = oneshot::channel();
+        // The server has its own runtime, because a test may block its own.
+        let server = thread::spawn(move || {
+            let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
+            runtime.block_on(async {
+                let listener = tokio::net::TcpListener::from_std(listener).expect("a socket");
+                let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
+                let router = Router::new()
+                    .fallback(serve)
+                    .layer(DefaultBodyLimit::disable())
+                    .with_state(own);
+                tokio::spawn(axum::serve(listener, router).into_future());
+                drop(stopped.await);
+            });
+            // A fault may block its request forever.
+            runtime.shutdown_background();
         });
-        Self { address, shared, acceptor: Some(acceptor) }
+        Self { address, shared, server: Some((stop, server)) }
     }
 
     /// The URL of a prefix.
@@ -153,50 +166,40 @@ impl S3 {
 
 impl Drop for S3 {
     fn drop(&mut self) {
-        // A connection wakes the acceptor, which then frees the address.
-        self.shared.is_stopped.store(true, Relaxed);
-        if TcpStream::connect(self.address).is_ok() {
-            drop(self.acceptor.take().map(JoinHandle::join));
+        if let Some((stop, server)) = self.server.take() {
+            drop(stop);
+            drop(server.join());
         }
-        // The thread of an open connection would keep the directory.
+        // A blocked request would keep the directory.
         drop(fs::remove_dir_all(self.dir()));
     }
 }
 
-impl Shared {
-    fn serve(&self, mut stream: &TcpStream) -> io::Result<()> {
-        stream.set_nodelay(true)?;
-        let mut reader = BufReader::new(stream);
-        loop {
-            let head =
-                reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-            let head = Vec::from_iter(head);
-            let Some((method, target)) = head.first().and_then(|line| line.split_once(' ')) else {
-                return Ok(());
-            };
-            let header = |name| head.iter().find_map(|line| line.strip_prefix(name));
-            let mut body =
-                vec![0; header("content-length: ").and_then(|it| it.parse().ok()).unwrap_or(0)];
-            reader.read_exact(&mut body)?;
-            let url = Url::parse(&format!("http://s3{}", target.trim_end_matches(" HTTP/1.1")))
-                .map_err(io::Error::other)?;
-            let Reply { status, body, skew } =
-                if method == "PUT" && header("content-md5: ").is_none() {
-                    Reply::error(400, "InvalidRequest", "")
-                } else {
-                    self.respond(method, &url, &body)?
-                };
-            let date = DateTimePrinter::new()
-                .timestamp_to_rfc9110_string(&(Timestamp::now() + skew))
-                .map_err(io::Error::other)?;
-            let head = format!(
-                "HTTP/1.1 {status} S3\r\ndate: {date}\r\ncontent-length: {}\r\n\r\n",
-                body.len()
-            );
-            stream.write_all(&[head.as_bytes(), &body].concat())?;
+async fn serve(
+    State(shared): State<Arc<Shared>>,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Bytes,
+) -> impl IntoResponse {
+    let respond = move || {
+        if method == Method::PUT && !headers.contains_key("content-md5") {
+            return Ok(Reply::error(400, "InvalidRequest", ""));
         }
-    }
+        shared.respond(
+            method.as_str(),
+            &Url::parse(&format!("http://s3{uri}")).map_err(io::Error::other)?,
+            &body,
+        )
+    };
+    let reply = tokio::task::spawn_blocking(respond).await.map_err(io::Error::other).flatten();
+    let Reply { status, body, skew } =
+        reply.unwrap_or_else(|_| Reply::error(500, "InternalError", ""));
+    let date = DateTimePrinter::new().timestamp_to_rfc9110_string(&(Timestamp::now() + skew));
+    (StatusCode::from_u16(status).expect("a status"), [(DATE, date.expect("a date"))], body)
+}
 
+impl Shared {
     fn respond(&self, method: &str, url: &Url, body: &[u8]) -> io::Result<Reply> {
         let query = BTreeMap::from_iter(url.query_pairs().into_owned());
         let Some(key) = url.path().strip_prefix("/bucket/") else {

@@ -90,17 +90,14 @@ impl Mapping {
     /// [`ImportError::Mapping`] if the file cannot be read, is not TOML, or has an unknown key.
     pub fn read(path: &Path) -> Result<Self, ImportError> {
         let empty = Self { path: path.to_owned(), ..Self::default() };
-        let text = fs::read_to_string(path).map_err(|error| empty.error(error))?;
-        let parsed: Self =
-            toml::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
-                let typographic = text.lines().zip(1..).find_map(|(line, number)| {
-                    Some(format!(
-                        "line {number}: {}",
-                        chat::normalize::typographic_character(line)?
-                    ))
-                });
-                empty.error(typographic.unwrap_or_else(|| error.to_string().trim_end().to_owned()))
-            })?;
+        let bytes = fs::read(path).map_err(|error| empty.error(error))?;
+        let text = words::decode(&bytes).map_err(|error| empty.error(error))?;
+        let parsed: Self = toml::from_str(&text).map_err(|error| {
+            let typographic = text.lines().zip(1..).find_map(|(line, number)| {
+                Some(format!("line {number}: {}", chat::normalize::typographic_character(line)?))
+            });
+            empty.error(typographic.unwrap_or_else(|| error.to_string().trim_end().to_owned()))
+        })?;
         Ok(Self { path: empty.path, ..parsed })
     }
 

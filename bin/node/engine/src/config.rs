@@ -483,5 +483,5 @@ fn read_bounded(file: &Path) -> Result<String, String> {
     if length > FILE_BYTES_MAX {
         return Err(format!("the file has {length} bytes; the limit is {FILE_BYTES_MAX}"));
     }
-    chat::normalize::utf8(fs::read(file).map_err(|error| error.to_string())?)
+    words::decode(&fs::read(file).map_err(|error| error.to_string())?)
 }

@@ -9,8 +9,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use chat::TokenHash;
 use engine::metrics;
+use subtle::ConstantTimeEq as _;
 
 use super::{Api, auth, error::ApiError, origin, request::Params, wire};
 
@@ -35,7 +35,7 @@ async fn guarded(
 ) -> Result<Response, ApiError> {
     let token = auth::bearer(&api, &headers)?
         .ok_or_else(|| ApiError::unauthenticated("the metrics require a token"))?;
-    if !api.metrics_token.is_some_and(|expected| constant_time_eq(&expected, &token)) {
+    if !api.metrics_token.is_some_and(|expected| expected[..].ct_eq(&token).into()) {
         api.call().caller(token).await?;
     }
     Ok(text(&api))
@@ -51,9 +51,4 @@ pub(crate) fn open_router(api: Api) -> Router {
 
 fn text(api: &Api) -> Response {
     ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], api.service.metrics_text()).into_response()
-}
-
-/// Compares two hashes in constant time.
-fn constant_time_eq(one: &TokenHash, other: &TokenHash) -> bool {
-    one.iter().zip(other).fold(0, |different, (one, other)| different | (one ^ other)) == 0
 }

@@ -35,7 +35,8 @@ impl Arguments {
     /// The body is neither, or an array is invalid.
     pub fn parse(query: &str, body: &[u8]) -> Result<Self, Error> {
         let not_text = |_| Error::new("invalid_charset", "the request must be in UTF-8");
-        let body = str::from_utf8(body).map_err(not_text)?.trim_start_matches('\u{feff}').trim();
+        let body = words::decode(body).map_err(not_text)?;
+        let body = body.trim();
         let mut arguments = Self::default();
         arguments.add_form(query);
         if body.starts_with(['{', '[']) {

@@ -6,7 +6,7 @@ use engine::genesis::ClusterId;
 use replicated_log::certificates::authority_params;
 
 use super::{
-    Authority, PEM_END, decode_certificates, generation_error, is_short_lived, parse, unix_seconds,
+    Authority, decode_certificates, generation_error, is_short_lived, parse, unix_seconds,
 };
 use crate::NodeError;
 
@@ -20,11 +20,8 @@ impl Authority {
         name: &str,
     ) -> Result<Option<String>, NodeError> {
         let text = tls_common::read_pem(file).map_err(NodeError::io("read", file))?;
-        let text = String::from_utf8_lossy(&text);
-        for part in text.split_inclusive(PEM_END) {
-            let Some(start) = part.rfind("-----BEGIN CERTIFICATE-----") else { continue };
-            let block = part.split_at(start).1;
-            let old = parse(file, &decode_certificates(file, block.as_bytes())?[0])?;
+        for der in decode_certificates(file, &text)? {
+            let old = parse(file, &der)?;
             // Releases before 0.8.0 began a CA at the time of the setup, whose clock may have been fast.
             let is_early = old.not_before_s > unix_seconds(self.from);
             if !old.certifies(self.issuer.key()) || !(is_short_lived(old.not_after_s) || is_early) {
@@ -34,7 +31,8 @@ impl Authority {
             let new = params.self_signed(self.issuer.key());
             let new = new.map_err(|error| generation_error("sign", &error))?;
             if parse(file, new.der())?.subject == old.subject {
-                return Ok(Some(text.replace(block, new.pem().trim_end())));
+                let text = tls_common::replace_certificate(file, &der, &new.pem());
+                return text.map(Some).map_err(NodeError::io("read", file));
             }
         }
         Ok(None)

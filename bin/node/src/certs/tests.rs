@@ -225,7 +225,10 @@ fn external_keys_are_accepted_in_every_format() {
         tried += 1;
     }
     assert_eq!(tried, 3);
-    config.tls.key = cluster.store("locked.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n");
+    config.tls.key = cluster.store(
+        "locked.key",
+        "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n",
+    );
     assert_rejected(&config, &genesis, &config.tls.key, "not an unencrypted PEM private key");
 }
 

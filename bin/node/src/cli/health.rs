@@ -9,11 +9,11 @@ use crate::{
     cli::{
         args::HealthArgs,
         container,
-        local_http::{local_address, reason, request},
+        joining::channel::block_on,
+        local_http::{local_address, readiness, url},
     },
 };
 
-/// Timeout of connecting, and of each read and write.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Runs the command and returns its output.
@@ -21,9 +21,9 @@ pub(crate) fn command(args: &HealthArgs) -> Result<String, NodeError> {
     let file = args.config.clone().map_or_else(container::default_config, Ok)?;
     let config = Config::read(&file)?;
     let address = local_address(config.listen.client);
-    let reason = match request(&config, "GET /readyz HTTP/1.1", "", TIMEOUT) {
-        Ok(response) if response.starts_with("HTTP/1.1 200 ") => return Ok("ready\n".to_owned()),
-        Ok(response) => reason(&response),
+    let reason = match block_on(async { Ok(readiness(&url(&config), TIMEOUT).await) })? {
+        Ok(response) if response.status.is_success() => return Ok("ready\n".to_owned()),
+        Ok(response) => response.reason(),
         Err(error) => format!("no response from {address}: {error}"),
     };
     Err(NodeError::NotReady(format!("node {} is not ready: {reason}", config.node.id)))

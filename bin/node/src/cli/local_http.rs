@@ -1,22 +1,33 @@
-//! HTTP requests to the node on this host.
+//! HTTP requests to a node on this host.
 
 use std::{
-    io::{self, Read, Write},
-    net::{Ipv4Addr, SocketAddr, TcpStream},
-    sync::Arc,
+    io,
+    net::{Ipv4Addr, SocketAddr},
     time::Duration,
 };
 
 use engine::config::{Config, TlsClient};
-use rustls::{
-    ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme, StreamOwned,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HOST, redirect::Policy};
 use serde_json::Value;
 
-/// The part of a response that is read.
-const RESPONSE_BYTES_MAX: u64 = 1 << 20;
+/// The largest response that is read.
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+/// A node's response.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) status: StatusCode,
+    /// `None` if the body is not JSON.
+    pub(crate) json: Option<Value>,
+}
+
+impl Response {
+    /// The message of an API error, or else the status.
+    pub(crate) fn reason(&self) -> String {
+        let message = self.json.as_ref().and_then(|it| it["error"]["message"].as_str());
+        message.map_or_else(|| format!("unexpected response {}", self.status), str::to_owned)
+    }
+}
 
 /// The address at which this host reaches a listener.
 pub(crate) fn local_address(listen: SocketAddr) -> SocketAddr {
@@ -25,109 +36,81 @@ pub(crate) fn local_address(listen: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, listen.port())
 }
 
-/// Returns the whole response. `head` is the request line and any headers, and `timeout` applies to each step.
-pub(crate) fn request(
-    config: &Config,
-    head: &str,
-    body: &str,
-    timeout: Duration,
-) -> io::Result<String> {
-    let address = local_address(config.listen.client);
-    let request = format!(
-        "{head}\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    let stream = TcpStream::connect_timeout(&address, timeout)?;
-    stream.set_read_timeout(Some(timeout))?;
-    stream.set_write_timeout(Some(timeout))?;
-    if config.tls.client == TlsClient::Off {
-        return exchange(stream, &request);
-    }
-    let tls = ClientConfig::builder_with_provider(Arc::new(tls_common::crypto_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyCertificate))
-        .with_no_client_auth();
-    let connection = ClientConnection::new(Arc::new(tls), address.ip().into());
-    exchange(StreamOwned::new(connection.map_err(io::Error::other)?, stream), &request)
+/// The base URL of the node with this configuration.
+pub(crate) fn url(config: &Config) -> String {
+    let scheme = if config.tls.client == TlsClient::Off { "http" } else { "https" };
+    format!("{scheme}://{}", local_address(config.listen.client))
 }
 
-fn exchange(mut stream: impl Read + Write, request: &str) -> io::Result<String> {
-    stream.write_all(request.as_bytes())?;
-    let mut response = Vec::new();
-    match stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response) {
-        // An unclean close after the response does not matter.
-        Err(error) if response.is_empty() => Err(error),
-        Ok(_) | Err(_) => Ok(String::from_utf8_lossy(&response).into_owned()),
-    }
+/// Begins a request.
+pub(crate) fn request(method: Method, url: &str, timeout: Duration) -> io::Result<RequestBuilder> {
+    // It fails only if a provider is installed already.
+    drop(tls_common::crypto_provider().install_default());
+    // The request stays on this host and has no reusable secret, and the certificate may be for a public name, from
+    // any CA.
+    let builder = Client::builder().tls_danger_accept_invalid_certs(true).no_proxy();
+    let client = builder.redirect(Policy::none()).timeout(timeout).build().map_err(cause)?;
+    Ok(client.request(method, url).header(HOST, "localhost"))
 }
 
-/// The message of an API error, or else the status line.
-pub(crate) fn reason(response: &str) -> String {
-    let body = response.split_once("\r\n\r\n").map_or("", |(_, body)| body);
-    let body: Value = serde_json::from_str(body).unwrap_or_default();
-    body["error"]["message"].as_str().map_or_else(
-        || format!("unexpected response {:?}", response.lines().next().unwrap_or_default()),
-        str::to_owned,
-    )
+/// Sends a request, and reads the response.
+pub(crate) async fn send(request: RequestBuilder) -> io::Result<Response> {
+    let (mut response, mut body) = (request.send().await.map_err(cause)?, Vec::new());
+    while let Some(chunk) = response.chunk().await.map_err(cause)? {
+        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "the response exceeds {RESPONSE_BYTES_MAX} bytes"
+            )));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(Response { status: response.status(), json: serde_json::from_slice(&body).ok() })
 }
 
-/// Accepts every certificate. The request stays on this host and has no reusable secret, and the certificate may be for a
-/// public name, from any CA.
-#[derive(Debug)]
-struct AnyCertificate;
+/// Requests `/readyz` below a base URL.
+pub(crate) async fn readiness(url: &str, timeout: Duration) -> io::Result<Response> {
+    send(request(Method::GET, &format!("{url}/readyz"), timeout)?).await
+}
 
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        tls_common::crypto_provider().signature_verification_algorithms.supported_schemes()
-    }
+/// The innermost error. The outer ones only say that the request has failed.
+fn cause(error: reqwest::Error) -> io::Error {
+    let outer: Box<dyn std::error::Error> = error.into();
+    let chain = std::iter::successors(Some(&*outer), |it| it.source());
+    io::Error::other(chain.last().map(ToString::to_string).unwrap_or_default())
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::TcpListener,
+    };
+
     use super::*;
 
-    #[test]
-    fn a_response_is_read_up_to_its_limit() {
-        let limit = usize::try_from(RESPONSE_BYTES_MAX).unwrap();
-        let response = exchange(io::Cursor::new(vec![b'x'; 2 * limit]), "").unwrap();
-        assert_eq!(response.len(), limit);
+    async fn response_with(body: &str) -> io::Result<Response> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let url = format!("http://{}", listener.local_addr()?);
+        let text = format!("HTTP/1.1 503 Busy\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await?;
+            assert_ne!(stream.read(&mut [0; 1024]).await?, 0);
+            stream.write_all(text.as_bytes()).await
+        });
+        readiness(&url, Duration::from_mins(1)).await
     }
 
-    #[test]
-    fn the_reason_is_the_error_message_or_the_status_line() {
-        let error = "HTTP/1.1 503 Busy\r\na: b\r\n\r\n{\"error\":{\"message\":\"no leader\"}}";
-        assert_eq!(reason(error), "no leader");
-        assert_eq!(reason("SSH-2.0\r\n"), "unexpected response \"SSH-2.0\"");
+    #[tokio::test]
+    async fn a_response_is_read_up_to_its_limit() {
+        response_with(&"x".repeat(RESPONSE_BYTES_MAX)).await.unwrap();
+        let error = response_with(&"x".repeat(RESPONSE_BYTES_MAX + 1)).await.unwrap_err();
+        assert!(error.to_string().contains("exceeds"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn the_reason_is_the_error_message_or_the_status() {
+        let reason = async |body| response_with(body).await.unwrap().reason();
+        assert_eq!(reason(r#"{"error":{"message":"no leader"}}"#).await, "no leader");
+        assert_eq!(reason("<html>").await, "unexpected response 503 Service Unavailable");
     }
 }

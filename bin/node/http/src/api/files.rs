@@ -21,6 +21,7 @@ use engine::{
     service::{Caller, Download, FileProgress, RequestContext, Upload},
 };
 use futures_util::{TryStreamExt as _, stream};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use tokio::time::timeout;
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
@@ -390,13 +391,16 @@ fn set_safe_content_headers(
         format!(
             "{disposition}; filename=\"{}\"; filename*=UTF-8''{}",
             ascii_name(name),
-            percent_encode(name)
+            utf8_percent_encode(name, RESERVED)
         ),
     );
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(SANDBOX));
     // Force revalidation, so that a deleted file is not served from the cache.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
 }
+
+/// The bytes that `filename*` escapes (RFC 8187).
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The fallback name for clients that ignore `filename*`, such as curl (RFC 6266, appendix D). Accents are dropped.
 /// Non-ASCII characters, characters that need escaping and a leading dot become `_`.
@@ -408,14 +412,6 @@ fn ascii_name(name: &str) -> String {
     };
     let name: String = letters.enumerate().map(safe).collect();
     if name.is_empty() { "_".to_owned() } else { name }
-}
-
-/// Percent-encodes a file name as in RFC 8187.
-fn percent_encode(name: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    let encode_byte =
-        |byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") };
-    name.bytes().map(encode_byte).collect()
 }
 
 fn insert_header(headers: &mut HeaderMap, name: HeaderName, value: String) {

@@ -1,6 +1,6 @@
 //! The requests of `invite` and `offsite` to the node on its own host.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use chat::limits::{LEVEL_19, SECOND_US};
 use election::NodeId;
@@ -9,6 +9,7 @@ use engine::{
     config::{ClusterNode, Config, HostPort, NODE_ID_MAX},
     joining::signature::{RequestKey, SignedRequest},
 };
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -31,8 +32,7 @@ pub(crate) struct Status {
     pub(super) nodes: Vec<Member>,
     /// The nodes that run without being members, or with another disk than the member's.
     pub(super) joiners: Vec<u64>,
-    /// `None` while the node still runs a release before 0.8.0.
-    highest_node_id: Option<u64>,
+    highest_node_id: u64,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -56,7 +56,7 @@ impl Status {
     pub(super) fn next_id(&self) -> NodeId {
         let taken =
             || self.nodes.iter().map(|member| member.id).chain(self.joiners.iter().copied());
-        let highest = taken().chain(self.highest_node_id).max().unwrap_or(0);
+        let highest = taken().fold(self.highest_node_id, u64::max);
         let mut ids = (highest.saturating_add(1)..=NODE_ID_MAX).chain((1..=NODE_ID_MAX).rev());
         NodeId(ids.find(|id| taken().all(|it| it != *id)).unwrap_or(NODE_ID_MAX))
     }
@@ -139,7 +139,7 @@ impl<'a> LocalNode<'a> {
     ) -> Result<Value, NodeError> {
         let (started, mut has_noted) = (Instant::now(), false);
         loop {
-            match self.attempt(method, path, body) {
+            match self.attempt(method, path, body).await {
                 Err(NodeError::NotReady(_)) if started.elapsed() < RETRY_TIMEOUT => {
                     if started.elapsed() > SILENCE_MAX && !std::mem::replace(&mut has_noted, true) {
                         note("Waiting for this host's node, which does not serve yet.");
@@ -151,43 +151,44 @@ impl<'a> LocalNode<'a> {
         }
     }
 
-    fn attempt(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
+    async fn attempt(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
         let not_ready = |reason: &str| {
             NodeError::NotReady(format!("this host's node cannot change the cluster: {reason}"))
         };
         let now_s = host_us() / SECOND_US;
         let signature = self.key.sign(SignedRequest { method, path, body: body.as_bytes() }, now_s);
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nAuthorization: {signature}\r\nContent-Type: application/json"
-        );
-        let response =
-            local_http::request(self.config, &head, body, RETRY_TIMEOUT).map_err(|error| {
-                not_ready(&format!(
-                    "it does not respond on {} ({error}); start it first, or use another host if it was removed",
-                    self.config.listen.client
-                ))
-            })?;
-        if response.split(' ').nth(1) == Some("204") {
+        let sent = async {
+            let (method, url) =
+                (method.parse().map_err(io::Error::other)?, local_http::url(self.config) + path);
+            let request = local_http::request(method, &url, RETRY_TIMEOUT)?.body(body.to_owned());
+            let request = request
+                .header(AUTHORIZATION, signature.to_string())
+                .header(CONTENT_TYPE, "application/json");
+            local_http::send(request).await
+        };
+        let response = sent.await.map_err(|error| {
+            not_ready(&format!(
+                "it does not respond on {} ({error}); start it first, or use another host if it was removed",
+                self.config.listen.client
+            ))
+        })?;
+        let (status, reason) = (response.status.as_u16(), response.reason());
+        if status == 204 {
             return Ok(Value::Null);
         }
-        let json =
-            response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
-        let json: Value = json.ok_or_else(|| not_ready(&local_http::reason(&response)))?;
-        match response.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok()) {
-            Some(200) if json["serves"] == false => {
+        let json = response.json.ok_or_else(|| not_ready(&reason))?;
+        match status {
+            200 if json["serves"] == false => {
                 Err(not_ready(json["summary"].as_str().unwrap_or_default()))
             }
-            Some(200..300) => Ok(json),
+            200..300 => Ok(json),
             _ if json["error"]["code"] == "already_member" => Ok(json),
             // A node without a leader passes its clients on to another one.
-            Some(401) => Err(not_ready(
+            401 => Err(not_ready(
                 "it does not accept its key; if it was started before an upgrade or with another key, restart it",
             )),
-            Some(429 | 500..) | None => Err(not_ready(&local_http::reason(&response))),
-            Some(_) => Err(NodeError::Failed(format!(
-                "the cluster refuses the change: {}",
-                local_http::reason(&response)
-            ))),
+            429 | 500.. => Err(not_ready(&reason)),
+            _ => Err(NodeError::Failed(format!("the cluster refuses the change: {reason}"))),
         }
     }
 }

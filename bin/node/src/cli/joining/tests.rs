@@ -423,7 +423,7 @@ fn a_readmitted_host_keeps_its_own_settings_and_gets_a_new_id() {
 
 #[test]
 fn the_next_id_is_above_all_known_ones_until_none_is_left() {
-    for (joiner, highest, next) in [(2, None, 3), (2, Some(5), 6), (65_535, Some(5), 65_534)] {
+    for (joiner, highest, next) in [(2, 1, 3), (2, 5, 6), (65_535, 5, 65_534)] {
         let status = serde_json::json!({"level": 18, "nodes": [], "joiners": [joiner], "highest_node_id": highest});
         assert_eq!(serde_json::from_value::<Status>(status).unwrap().next_id(), NodeId(next));
     }

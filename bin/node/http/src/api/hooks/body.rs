@@ -24,10 +24,13 @@ pub(super) async fn decode(content_type: &str, body: Vec<u8>) -> Option<Vec<u8>>
 
 fn to_utf8(kind: &Mime, body: Vec<u8>) -> Option<Vec<u8>> {
     let encoding = match (Encoding::for_bom(&body), kind.get_param(mime::CHARSET)) {
-        (Some((encoding, _)), _) => Some(encoding),
-        (None, Some(label)) => Encoding::for_label_no_replacement(label.as_str().as_bytes()),
-        (None, None) => return Some(body),
+        (Some((encoding, _)), _) => encoding,
+        (None, Some(label)) => Encoding::for_label_no_replacement(label.as_str().as_bytes())?,
+        (None, None) => encoding_rs::UTF_8,
     };
+    if encoding == encoding_rs::UTF_8 {
+        return Some(body);
+    }
     let mut fields =
         body.split(|byte| *byte == b'&').filter(|_| !body.trim_ascii_start().starts_with(b"{"));
     let field: Option<Vec<u8>> =
@@ -36,13 +39,8 @@ fn to_utf8(kind: &Mime, body: Vec<u8>) -> Option<Vec<u8>> {
                 value.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
             percent_decode(&spaced).collect()
         });
-    let payload = field.as_ref().unwrap_or(&body);
-    // Some libraries declare Latin-1 and send UTF-8. Real Latin-1 is almost never valid UTF-8.
-    let is_utf8 = encoding.is_none_or(Encoding::is_single_byte) && str::from_utf8(payload).is_ok();
-    if is_utf8 || encoding == Some(encoding_rs::UTF_8) {
-        return Some(body);
-    }
-    Some(encoding?.decode(payload).0.into_owned().into_bytes())
+    let (text, _, has_errors) = encoding.decode(field.as_ref().unwrap_or(&body));
+    (!has_errors).then(|| text.into_owned().into_bytes())
 }
 
 #[cfg(test)]
@@ -62,8 +60,7 @@ mod tests {
         let multipart = "multipart/form-data; boundary=x";
         for (kind, body) in [
             ("application/json; charset=iso-8859-1", latin.to_vec()),
-            ("text/plain; charset=ISO-8859-1", json.into()),
-            ("text/plain; charset=unknown", json.into()),
+            ("text/plain; charset=utf-8", json.into()),
             (
                 "application/x-www-form-urlencoded; charset=latin1",
                 b"a=1&payload={\"text\":\"Gr%F6%DFe+2\"}".to_vec(),

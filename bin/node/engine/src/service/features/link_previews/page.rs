@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap, mem};
 
 use chat::link_previews::{LINE_BYTES_MAX, LinkPreview};
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8};
 use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 use words::{Class, class};
 
@@ -37,14 +37,7 @@ pub enum Page {
 pub fn read(bytes: &[u8], kind: &str) -> Option<Page> {
     let kind = kind.to_ascii_lowercase();
     matches!(kind.split(';').next()?.trim(), "text/html" | "application/xhtml+xml").then_some(())?;
-    let encoding = charset_in(&kind).or_else(|| declared_encoding(bytes)).unwrap_or_else(|| {
-        // The page may have been cut off within a character.
-        if str::from_utf8(bytes).is_err_and(|it| it.error_len().is_some()) {
-            WINDOWS_1252
-        } else {
-            UTF_8
-        }
-    });
+    let encoding = charset_in(&kind).or_else(|| declared_encoding(bytes)).unwrap_or(UTF_8);
     let tags = tags(&encoding.decode(bytes).0);
     let first = |names: &[&str]| names.iter().find_map(|it| tags.get(*it)).map(|it| unescape(it));
     let first_line = |names: &[&str]| line(&first(names)?);
@@ -207,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn the_encoding_comes_from_the_mark_the_header_the_page_or_its_bytes() {
+    fn the_encoding_comes_from_the_mark_the_header_or_the_page() {
         let utf16: Vec<u8> =
             "\u{feff}<title>é</title>".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let cases: [(&[u8], &str, &str); 7] = [
@@ -224,7 +217,7 @@ mod tests {
                 "",
                 "а",
             ),
-            (b"<title>\xe9</title>", "", "é"),
+            (b"<title>\xe9</title>", "", "\u{fffd}"),
             (b"<title>\xc3\xa9</title>\xc3", "", "é"),
         ];
         for (bytes, parameter, expected) in cases {
