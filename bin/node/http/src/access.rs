@@ -16,6 +16,9 @@ pub(crate) enum Access {
     Guest,
     /// It is served over the WebSocket too. This is for the routes that an open page uses all day, or after a reconnect.
     Socket,
+    /// Its responses are compressed. Their size tells an eavesdropper something about their content, so such a route
+    /// must return no token and no key.
+    Gzip,
 }
 
 /// Each flag with its route's path and method.
@@ -32,6 +35,9 @@ macro_rules! flag {
     };
     (socket) => {
         $crate::access::Access::Socket
+    };
+    (gzip) => {
+        $crate::access::Access::Gzip
     };
 }
 pub(crate) use flag;

@@ -103,7 +103,7 @@ impl Handler<Self, Api> for BoxedHandler {
 
 /// Defines a file's `TABLE` from one list of routes. It feeds the router, the OpenAPI document and the tests that
 /// iterate over all routes. A route's doc comment and the arguments in its braces go to `#[utoipa::path]`, which only
-/// tests compile. The flags `[guest, socket]` after its handler are those of [`crate::access::Access`].
+/// tests compile. The flags `[guest, socket, gzip]` after its handler are those of [`crate::access::Access`].
 macro_rules! table {
     ($($(#[doc = $doc:tt])+ $method:ident $path:literal => $handler:ident $([$($flag:ident),+])? { $($description:tt)+ })+) => {
         pub(crate) const TABLE: $crate::api::Table = $crate::api::Table {

@@ -1,34 +1,23 @@
 //! Compresses the lists that a web client loads at every start.
-//!
-//! The size of a compressed response tells an eavesdropper something about its content. Only the listed routes are
-//! compressed, and none of them returns a token or a key.
 
 use std::io::{self, Write as _};
 
 use axum::{
     body::{Body, HttpBody as _, to_bytes},
-    extract::{MatchedPath, Request},
-    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    extract::Request,
+    http::{HeaderMap, HeaderValue, StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
 use flate2::{Compression, write::GzEncoder};
 
-const ROUTES: &[&str] = &[
-    "/v1/channels",
-    "/v1/channels/{name}/members",
-    "/v1/channels/{name}/messages",
-    "/v1/conversations",
-    "/v1/direct/{user}/messages",
-    "/v1/threads",
-    "/v1/users",
-];
+use crate::access::Access;
+
 /// A smaller body fits into one packet anyway.
 pub(crate) const BYTES_MIN: u64 = 1_024;
 
 pub(crate) async fn middleware(request: Request, next: Next) -> Response {
-    let path = request.extensions().get::<MatchedPath>();
-    if request.method() != Method::GET || !path.is_some_and(|it| ROUTES.contains(&it.as_str())) {
+    if !Access::Gzip.admits(request.method(), &request) {
         return next.run(request).await;
     }
     let is_accepted = accepts(request.headers(), "gzip");

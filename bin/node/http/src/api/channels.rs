@@ -31,7 +31,7 @@ super::table! {
     }
 
     /// List channels by name: all public channels, and the private channels you belong to.
-    get "/v1/channels" => list [guest, socket] {
+    get "/v1/channels" => list [guest, socket, gzip] {
         tag = "channel", operation_id = "channels",
         params(Fresh, Listing),
         responses((status = 200, description = "A page of channels", body = Page<Channel>)),
@@ -81,7 +81,7 @@ super::table! {
     ///
     /// Only an owner who is a member may. Bots whose manager is not a member leave. A default channel is refused with
     /// `default_channel`, and one with a pending action with `undo_pending`. Succeeds if the channel is already private.
-    /// Requires feature level 17. From level 18, the channel is also removed from all invites.
+    /// The channel is also removed from all invites.
     post "/v1/channels/{name}/private" => make_private {
         tag = "channel", request_body = ShownChannel,
         params(("name" = schema::Name, Path)),
@@ -98,7 +98,7 @@ super::table! {
     }
 
     /// List the members of a channel.
-    get "/v1/channels/{name}/members" => members [guest] {
+    get "/v1/channels/{name}/members" => members [guest, gzip] {
         tag = "channel",
         params(("name" = schema::Name, Path), Fresh, Paging),
         responses((status = 200, description = "A page of members", body = Page<MemberItem>)),
@@ -293,7 +293,6 @@ struct DerivedName {
 pub(crate) struct CreateChannel {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     pub(crate) name: String,
-    /// Requires feature level 14.
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = schema::Title))]
     pub(crate) title: String,
@@ -434,7 +433,6 @@ pub(crate) struct ChangeChannel {
     id: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     name: Option<String>,
-    /// Requires feature level 14.
     #[cfg_attr(test, schema(value_type = Option<schema::Title>))]
     title: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Topic>))]

@@ -22,21 +22,21 @@ use crate::{
 
 super::table! {
     /// Get a page of a channel's history, by ascending `seq`. Returns the newest messages by default.
-    get "/v1/channels/{name}/messages" => channel_history [guest, socket] {
+    get "/v1/channels/{name}/messages" => channel_history [guest, socket, gzip] {
         tag = "message",
         params(("name" = schema::Name, Path), Fresh, HistoryQuery),
         responses((status = 200, description = "The messages", body = History)),
     }
 
     /// Get a page of a direct conversation's history, by ascending `seq`. Returns the newest messages by default.
-    get "/v1/direct/{user}/messages" => direct_history [guest, socket] {
+    get "/v1/direct/{user}/messages" => direct_history [guest, socket, gzip] {
         tag = "message",
         params(("user" = schema::Name, Path), Fresh, HistoryQuery),
         responses((status = 200, description = "The messages", body = History)),
     }
 
     /// List your conversations, most recently active first.
-    get "/v1/conversations" => conversations [guest, socket] {
+    get "/v1/conversations" => conversations [guest, socket, gzip] {
         tag = "message", params(Fresh, InboxQuery),
         responses((status = 200, description = "A page of conversations", body = Page<Conversation>)),
     }

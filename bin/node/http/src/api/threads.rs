@@ -25,7 +25,7 @@ use crate::{
 
 super::table! {
     /// List the threads that you follow, most recently active first.
-    get "/v1/threads" => list [guest] {
+    get "/v1/threads" => list [guest, gzip] {
         tag = "message", operation_id = "threads", params(Fresh, ThreadsQuery),
         responses((status = 200, description = "A page of threads", body = Page<Thread>)),
     }
@@ -42,7 +42,7 @@ super::table! {
 
     /// Mark a reply and all later ones as unread in their thread, and follow it.
     ///
-    /// The conversation's read marker stays. Requires feature level 18.
+    /// The conversation's read marker stays.
     post "/v1/threads/{id}/unread" => mark_thread_unread [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path, description = "The id of the reply, or of the root for all replies")),

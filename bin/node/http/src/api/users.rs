@@ -23,7 +23,7 @@ use crate::{
 
 super::table! {
     /// List users by username, including deleted accounts. A guest gets only the people in their conversations.
-    get "/v1/users" => users [guest, socket] {
+    get "/v1/users" => users [guest, socket, gzip] {
         tag = "account", params(Fresh, UsersQuery),
         responses((status = 200, description = "A page of users", body = Page<UserItem>)),
     }
@@ -184,7 +184,7 @@ impl From<AccountView> for UserItem {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeUser {
-    /// A new username. The former one keeps meaning this account. Needs feature level 18.
+    /// A new username. The former one keeps meaning this account.
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     name: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Role>))]
