@@ -257,6 +257,20 @@ impl Command {
         self.body().class().level()
     }
 
+    /// Whether the command is part of signing up, in or out, which includes setting up a required second factor.
+    #[must_use]
+    pub fn is_sign_in(&self) -> bool {
+        let opens_session = matches!(
+            self.body(),
+            Body::Register(_)
+                | Body::Login(_)
+                | Body::Reset(_)
+                | Body::DeviceSignIn(_)
+                | Body::VerifiedSignIn(_)
+        );
+        opens_session || self.body().class().has(class::UNENROLLED)
+    }
+
     /// Whether the command is accepted while new content is refused for lack of disk space.
     #[must_use]
     pub fn may_use_reserve(&self) -> bool {

@@ -42,7 +42,6 @@ pub mod permissions;
 pub mod policy;
 mod rejection;
 pub mod request;
-pub mod rollback;
 mod state;
 mod sweep;
 

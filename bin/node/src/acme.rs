@@ -19,10 +19,7 @@ mod serving;
 
 use std::{sync::Arc, time::Duration};
 
-use chat::{
-    acme::AcmeRecord,
-    limits::{LEVEL_10, SECOND_US},
-};
+use chat::{acme::AcmeRecord, limits::SECOND_US};
 use engine::{
     clock::utc::rfc3339,
     config::{Config, TlsClient},
@@ -126,12 +123,7 @@ impl Acme {
         if let Err(error) = self.service.sealing_key() {
             return Some(error.to_string());
         }
-        let is_upgraded = self.service.cluster().level >= LEVEL_10;
-        (!is_upgraded).then(|| {
-            self.service.level_hold_note().unwrap_or_else(|| {
-                "not every node supports ACME yet: finish the upgrade".to_owned()
-            })
-        })
+        (!self.service.has_floor()).then(|| self.service.level_refusal().to_string())
     }
 
     fn next_attempt_s(&self, record: &AcmeRecord) -> u64 {

@@ -177,7 +177,7 @@ impl MessageAction {
     /// cross that level, so the two have the same hash.
     #[must_use]
     #[expect(clippy::wildcard_enum_match_arm, reason = "only two actions have blocks")]
-    pub fn without_blocks(&self) -> Option<Action> {
+    pub(crate) fn without_blocks(&self) -> Option<Action> {
         self.blocks()?;
         let older = match self.clone() {
             Self::PostWithBlocks { posting, thread_only, layout, .. }

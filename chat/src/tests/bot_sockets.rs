@@ -133,8 +133,8 @@ fn the_largest_layout_fits_a_command_and_only_a_bot_has_one() {
 }
 
 #[test]
-fn a_full_client_loads_at_any_index_and_is_reported_where_release_0_5_0_fails() {
-    for (index, obstacles) in [(1 << 27, 0), (1 << 29, 1), (1 << 61, 1)] {
+fn a_full_client_loads_at_any_index() {
+    for index in [1 << 27, 1 << 29, 1 << 61] {
         let mut world = team();
         world.state.position = State::resumed(index, world.state.time_us(), 0).position;
         let (_, Progress { upto, .. }) = step(&mut world, SocketStep::Open(SocketId(1)));
@@ -145,6 +145,5 @@ fn a_full_client_loads_at_any_index_and_is_reported_where_release_0_5_0_fails() 
             step(&mut world, SocketStep::UnknownMethod(format!("{number:0METHOD_BYTES_MAX$}")));
         }
         assert_round_trip(&world.state);
-        assert_eq!(world.state.rollback_obstacles().len(), obstacles);
     }
 }

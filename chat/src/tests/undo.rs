@@ -411,7 +411,6 @@ fn with_demoted_moderator(private: bool) -> (World, u64) {
     must(&mut world, "olga", Action::SetRegistration { registration: Registration::Invite });
     must(&mut world, "mia", change_moderator("ops", "max", true));
     let id = request(&mut world, "olga", delete_channel("ops"));
-    assert_eq!(world.state.undo_obstacle(world.id("olga"), id), None);
     must(&mut world, "olga", set_role("max", Role::Guest));
     (world, id)
 }
@@ -424,7 +423,6 @@ fn moderate_ops(world: &World) -> [bool; 2] {
 fn a_guest_returns_without_the_moderator_role() {
     let (mut world, id) = with_demoted_moderator(false);
     raise(&mut world.state, LEVEL_16);
-    assert_eq!(world.state.undo_obstacle(world.id("olga"), id), None);
     must(&mut world, "olga", undo(id));
     assert_eq!(moderate_ops(&world), [true, false]);
     assert_round_trip(&world.state);
@@ -434,25 +432,21 @@ fn a_guest_returns_without_the_moderator_role() {
 fn a_guest_moderator_of_level_15_loads_and_is_reported_until_the_level_rises() {
     for private in [false, true] {
         let (mut world, id) = with_demoted_moderator(private);
-        assert_eq!(world.state.undo_obstacle(world.id("mia"), id), None);
-        let foreseen = world.state.undo_obstacle(world.id("olga"), id).unwrap();
         must(&mut world, "olga", undo(id));
+        let channel = world.state.channel(world.id("mia"), "ops").unwrap().id;
         assert_eq!(moderate_ops(&world), [true, true]);
         let loaded = load(&written(&world.state), 99).unwrap().at_level(LEVEL_15);
         assert_eq!(loaded, world.state);
-        let ids =
-            format!("conversation {}, account {}", foreseen.channel.unwrap(), world.id("max"));
+        let ids = format!("conversation {channel}, account {}", world.id("max"));
         assert_eq!(
             loaded.policy_violations()[0].to_string(),
             format!("moderators.guest_moderator ({ids})")
         );
-        let text = loaded.rollback_obstacles()[0].to_string();
-        assert_eq!((text.contains("@max"), text.contains("ops")), (true, !private), "{text}");
 
         let mut advised = world.clone();
         must(&mut advised, "olga", set_role("max", Role::Member));
         must(&mut advised, "olga", set_role("max", Role::Guest));
-        assert_eq!(advised.state.rollback_obstacles(), []);
+        assert_eq!(advised.state.policy_violations(), []);
 
         for _ in 0..2 {
             raise(&mut world.state, LEVEL_16);

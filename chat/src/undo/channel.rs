@@ -213,22 +213,6 @@ impl State {
         self.former_members(id).filter(|it| can_return(*it) && has_manager(*it)).collect()
     }
 
-    /// The channel that `by` may restore by undoing `id`, and a former moderator who would return to it as a guest.
-    pub(crate) fn returning_guest_moderator(
-        &self,
-        by: AccountId,
-        id: u64,
-    ) -> Option<(ConversationId, AccountId)> {
-        let action = self.undo.find(id).ok()?.action;
-        let Delayed::DeleteChannel { channel, private, .. } = action else { return None };
-        self.check_may_undo(by, action.subject()).ok()?;
-        let guests =
-            self.returning_members(channel, private).into_iter().filter(|it| self.is_guest(*it));
-        guests
-            .map(|guest| (channel, guest))
-            .find(|key| self.undo.members.get(key).is_some_and(|it| it.is_moderator))
-    }
-
     fn restore_member(
         &mut self,
         id: ConversationId,

@@ -21,7 +21,6 @@ use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
     email::MailStep,
     limits::{DAY_US, LEVEL_16},
-    policy::VIOLATIONS_MAX,
     uncertain_time::{Confirmation, UncertainTime},
     undo::UNDO_WITHIN_US_MAX,
     uptime::Uptime,
@@ -42,15 +41,11 @@ pub(crate) use self::{
 
 /// Checks that no policy rule is broken.
 pub(crate) fn policy(state: &State, level: u16, has_old_links: bool) {
-    // Level 15 is frozen with this fault. It must be reported as an obstacle to going back.
-    let (frozen, others): (Vec<_>, Vec<_>) = state
-        .policy_violations()
-        .into_iter()
-        .filter(|it| !(has_old_links && it.rule == "issuer_not_allowed"))
-        .partition(|it| it.rule == "guest_moderator" && level < LEVEL_16);
-    assert_eq!(others, [], "a policy rule is broken");
-    let reported = state.rollback_obstacles().into_iter().filter(|it| it.channel.is_some());
-    assert_eq!(frozen.len(), reported.take(VIOLATIONS_MAX).count(), "an obstacle is not reported");
+    let mut broken = state.policy_violations();
+    broken.retain(|it| !(has_old_links && it.rule == "issuer_not_allowed"));
+    // Level 15 is frozen with this fault.
+    broken.retain(|it| !(it.rule == "guest_moderator" && level < LEVEL_16));
+    assert_eq!(broken, [], "a policy rule is broken");
 }
 
 /// Checks the policy rules, and that a checkpoint loads to an equal state. Returns that state.

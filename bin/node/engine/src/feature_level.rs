@@ -4,10 +4,12 @@
 //! next one. Each new command or entry kind gets a new level and is proposed only after the cluster reaches it, so
 //! a rolling upgrade never sends a node an entry that it cannot decode.
 //!
-//! Level 1 is everything up to 0.1.0. Later levels are documented at their constants: `replication::SETTINGS_LEVEL`
-//! and those in `chat::limits`. `chat::Command::level` returns a command's level.
+//! The levels are documented at their constants: `replication::SETTINGS_LEVEL` and those in `chat::limits`.
+//! `chat::Command::level` returns a command's level. A node builds its commands for [`FLOOR_LEVEL`] and above.
 
 use std::sync::OnceLock;
+
+pub use machine::FLOOR_LEVEL;
 
 /// The newest level that this build supports.
 pub(crate) const FEATURE_LEVEL: u16 = chat::limits::NEWEST_LEVEL;
@@ -20,6 +22,11 @@ static SUPPORTED: OnceLock<u16> = OnceLock::new();
 /// The level that this process supports: `FEATURE_LEVEL`, unless a test overrides it.
 pub fn supported() -> u16 {
     *SUPPORTED.get_or_init(|| FEATURE_LEVEL)
+}
+
+/// The level below which this process refuses writes: [`FLOOR_LEVEL`], unless a test makes it an older build.
+pub(crate) fn floor() -> u16 {
+    FLOOR_LEVEL.min(supported())
 }
 
 /// Makes this process behave as a build of the given level. Call it at startup.

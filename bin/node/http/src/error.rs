@@ -133,7 +133,6 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("not_understood", 409),
     ("disk_quota", 409),
     ("disk_not_full", 409),
-    ("undo_needs_upgrade", 409),
     ("tus_version", 412),
     ("too_large", 413),
     ("encoding_unknown", 415),

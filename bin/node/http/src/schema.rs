@@ -75,8 +75,7 @@ schemas! {
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]*$")),
     /// A channel topic: a single line, which may be empty. The maximum length is in UTF-8 bytes.
     Topic => text(0, TOPIC_BYTES_MAX).pattern(Some(r"^[^\u0000-\u001f\u007f-\u009f]*$")),
-    /// A display name: a single line, or empty to show the username. Below feature level 18, and for a bot, it
-    /// has at most 64 bytes in UTF-8.
+    /// A display name: a single line, or empty to show the username. For a bot, it has at most 64 bytes in UTF-8.
     DisplayName => text(0, DISPLAY_NAME_CHARS_MAX),
     /// The display name of a bot or an imported account. The maximum length is in UTF-8 bytes.
     ShortDisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
@@ -181,7 +180,7 @@ schemas! {
     /// A preference key.
     PreferenceKey => text(1, PREFERENCE_KEY_BYTES_MAX).pattern(Some("^[A-Za-z0-9._:-]+$")),
     /// The value of a preference: one line, or empty to remove it. The length counts bytes of UTF-8.
-    PreferenceValue => text(0, PREFERENCE_BYTES_MAX),
+    PreferenceValue => text(0, PREFERENCE_BYTES_MAX).pattern(Some(r"^[^\u0000-\u001f\u007f-\u009f]*$")),
     /// A search query. The length counts bytes of UTF-8.
     SearchText => text(0, QUERY_BYTES_MAX),
     /// The maximum number of items per page.

@@ -42,7 +42,7 @@ use tokio_rustls::{StartHandshake, TlsConnector, client, server};
 use self::{closable::closable, resolver::Resolver};
 use super::{Options, Tls, acceptor::Connection, tls::ACME_PROTOCOL};
 
-/// The ALPN protocol of a tunnel. A node before 0.4.0 refuses it.
+/// The ALPN protocol of a tunnel.
 pub(crate) const PROTOCOL: &[u8] = b"holdfast-tunnel/1";
 
 /// The time for each of the two steps that open a tunnel: TCP and TLS.

@@ -57,8 +57,10 @@ pub struct Node<'a> {
 }
 
 impl Node<'_> {
+    /// Whether this node does the leader's work. Below the floor the fold has older rules, such as deleting by a date
+    /// that may be wrong.
     pub(crate) fn leads(&self) -> bool {
-        self.status.leads(self.me, self.state.applied())
+        self.status.leads(self.me, self.state.applied()) && self.status.level >= crate::FLOOR_LEVEL
     }
 
     pub(crate) fn now(&self) -> Now {

@@ -17,6 +17,10 @@ use replication::{ENTRY_OVERHEAD_BYTES, STAMP_BYTES};
 
 pub use self::deferred::{Change, SMALL_AUDIENCE_MAX, Topic};
 
+/// The feature level of the previous release, and the lowest at which a node serves. Below it, a cluster only lets
+/// people sign in and operators change its members, until its level has risen.
+pub const FLOOR_LEVEL: u16 = chat::limits::LEVEL_18;
+
 /// Divisor for the weight of file chunks. Without it, two large uploads would force a state transfer on any node
 /// that was down for ten seconds.
 const CHUNK_WEIGHT_DIVISOR: usize = 4;
@@ -82,6 +86,8 @@ pub fn live_set(state: &State) -> IndexSet {
 impl StateMachine for Chat {
     type Outcome = chat::Outcome;
     type Event = Event;
+
+    const FLOOR_LEVEL: u16 = FLOOR_LEVEL;
 
     fn apply(
         &mut self,

@@ -1,6 +1,6 @@
 //! The schedule of the checks. The cheap ones follow every command, and the costly ones take samples.
 
-use chat::{AccountId, Action, Applied, Body, Command, State, TeamAction, limits::LEVEL_18};
+use chat::{Action, Applied, Body, Command, State, TeamAction, limits::LEVEL_18};
 
 use super::Run;
 use crate::{
@@ -32,12 +32,10 @@ impl Run<'_> {
         let (before, after, stamp_us) = (&self.replica, &self.state, self.now_us);
         let it = Transition { before, after, level: self.level, command, applied };
         assert!(after.time_us() > before.time_us(), "log time stands still");
-        if let Body::Act { account, action: Action::Team(TeamAction::Undo { id, .. }), .. } =
-            *command.body()
+        if let Body::Act { action: Action::Team(TeamAction::Undo { id, .. }), .. } = *command.body()
             && applied.event.is_some()
             && self.readers.is_deletion(id)
         {
-            check_undo(it, account, id);
             let since = self.changed.iter().filter(|(_, index)| **index > id);
             self.coverage.before_undo.extend(since.map(|(kind, _)| *kind));
         }
@@ -130,10 +128,4 @@ impl Run<'_> {
         self.replica = state.clone();
         self.state = state;
     }
-}
-
-/// Checks that a node can foresee whether restoring a channel makes a guest a moderator.
-fn check_undo(it: Transition<'_>, by: AccountId, id: u64) {
-    let has_more = it.after.rollback_obstacles().len() > it.before.rollback_obstacles().len();
-    assert_eq!(it.before.undo_obstacle(by, id).is_some(), has_more, "the obstacle of undo {id}");
 }

@@ -70,6 +70,7 @@ codes! {
     NodeWaiting "node_waiting" Notice "nodes";
     TwoNodes "two_nodes" Notice "nodes";
     NodeTooOld "node_too_old" Serious "level";
+    LevelTooLow "level_too_low" Serious "level";
     LevelHeld "level_held" Notice "level";
     AddressChanged "address_changed" Warning "address";
     HistoryForked "history_forked" Serious "history";

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use self::recorder::{Contact, Event, History, Observation, Recorder};
 use crate::clock::utc::rfc3339;
 
-/// The first byte of a broadcast packet with a history. Older nodes ignore such a packet.
+/// The first byte of a broadcast packet with a history.
 const MARKER: u8 = 0x7e;
 
 /// The kind of a [`TimelineEvent`]. Clients must ignore kinds that they do not know.

@@ -63,13 +63,13 @@ pub struct ClusterView {
     pub copies: usize,
     /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
     pub summary: String,
-    /// The conditions on any node that need an operator. Nodes before 0.7.0 do not send this list.
+    /// The conditions on any node that need an operator.
     pub findings: Vec<NodeFinding>,
     /// Every node of the configuration.
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
     pub joiners: Vec<u64>,
-    /// The highest id that a member has or had. Removed nodes count from feature level 18. Absent for guests.
+    /// The highest id that a member has or had. Absent for guests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub highest_node_id: Option<u64>,
     /// Broken links and stalled disks whose cause is known. Absent if there are none.
@@ -211,7 +211,7 @@ pub struct NodeView {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub too_old: bool,
     /// Checksums of the sections of its `node.toml` and of the files that should be the same on all nodes. Absent if
-    /// it is unreachable or older than 0.4.0.
+    /// it is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config: Option<BTreeMap<String, String>>,
     /// The running hash of its state, in hex, at `hash_index`.
@@ -226,7 +226,7 @@ pub struct NodeView {
     /// Its peer address. Present only for `holdfast invite`, which signs with the node's key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// The state of its fence command. Absent if it has none, is unreachable, or is older than 0.3.0.
+    /// The state of its fence command. Absent if it has none or is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceStatus>,
     /// An unconfirmed jump of its clock. Absent if there is none.
@@ -238,7 +238,7 @@ pub struct NodeView {
     /// The id of its seal key. Absent if it has none or is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seal_key: Option<String>,
-    /// Its links to the other nodes. Absent if it is unreachable or older than 0.4.0, and in WebSocket frames.
+    /// Its links to the other nodes. Absent if it is unreachable, and in WebSocket frames.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkView>,
     /// The median time of its recent fsyncs. Absent in the same cases.

@@ -170,6 +170,9 @@ impl From<SubmitError> for ServiceError {
                 message,
                 "finish the upgrade first",
             ),
+            SubmitError::BelowFloor(finding) => {
+                Self::new(Kind::Unavailable, "upgrade_under_way", message, &*finding.fix)
+            }
             SubmitError::TooLarge => {
                 Self::new(Kind::TooLarge, "too_large", message, "send less at a time")
             }

@@ -15,11 +15,16 @@ use tokio::{
 };
 
 use super::{RETRY_PAUSE, Service};
-use crate::{fold::Submitted, units::format_size};
+use crate::{
+    feature_level::{FLOOR_LEVEL, floor},
+    fold::Submitted,
+    peers::findings::{NodeFinding, cluster::below_floor},
+    units::format_size,
+};
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
 pub(super) const ATTEMPT_MIN: Duration = Duration::from_millis(100);
-/// Maximum wait for a new or restored cluster to leave feature level 1.
+/// Maximum wait for a new, restored or upgraded cluster to reach the floor.
 const FIRST_LEVEL_WAIT: Duration = Duration::from_secs(2);
 
 /// The reason why a command has no outcome.
@@ -78,6 +83,9 @@ pub enum SubmitError {
     /// Nothing was done: the command needs a higher feature level than the one that is held.
     #[error("this is not available yet: {0}")]
     LevelHeld(Arc<str>),
+    /// Nothing was done: the members that the finding names keep the feature level below the floor.
+    #[error("{}", .0.detail)]
+    BelowFloor(Arc<NodeFinding>),
     /// The command may or may not take effect. A retry with the same request id finds out.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
@@ -114,6 +122,12 @@ impl Service {
         self.inner.core.borrow().level
     }
 
+    /// Whether the cluster has reached the floor. Requests need not ask, because [`submit`](Self::submit) does.
+    #[must_use]
+    pub fn has_floor(&self) -> bool {
+        self.level() >= FLOOR_LEVEL
+    }
+
     /// Commits `command` and applies it on this node. It is queued before this returns, so later commands follow it
     /// in the log if both succeed at the first attempt.
     ///
@@ -133,7 +147,10 @@ impl Service {
         deadline: Instant,
         pace: Pace,
     ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
-        let (body, level) = (Bytes::from(command.encode()), command.level());
+        let body = Bytes::from(command.encode());
+        // An owner must be able to sign in and remove the member that keeps the level down.
+        let level =
+            if command.is_sign_in() { command.level() } else { command.level().max(floor()) };
         let first = if body.len() > command.bytes_max() {
             // The log would commit it, and every node would then stop at that entry.
             Err(SubmitError::TooLarge)
@@ -160,8 +177,8 @@ impl Service {
         }
     }
 
-    /// Checks that the cluster supports `level`. A new or restored cluster is ready a moment before its leader has
-    /// raised the level from 1, so this waits for that. Any other upgrade waits for an operator.
+    /// Checks that the cluster supports `level`. A cluster is ready a moment before its leader has raised the level to
+    /// the floor, so this waits for that. Any other upgrade waits for an operator.
     pub(super) async fn await_level(
         &self,
         level: u16,
@@ -169,12 +186,26 @@ impl Service {
     ) -> Result<(), SubmitError> {
         let mut core = self.inner.core.clone();
         let time_left = deadline.saturating_duration_since(Instant::now() + ATTEMPT_MIN);
-        drop(timeout(time_left.min(FIRST_LEVEL_WAIT), core.wait_for(|core| core.level > 1)).await);
+        drop(
+            timeout(time_left.min(FIRST_LEVEL_WAIT), core.wait_for(|core| core.level >= floor()))
+                .await,
+        );
         if self.level() >= level {
             return Ok(());
         }
-        let held = self.level_hold_note().map(|note| SubmitError::LevelHeld(note.into()));
-        Err(held.unwrap_or(SubmitError::UpgradeUnderWay))
+        Err(self.level_refusal())
+    }
+
+    /// The reason why the feature level does not rise.
+    #[must_use]
+    pub fn level_refusal(&self) -> SubmitError {
+        let reason = if self.has_floor() {
+            self.level_hold_note().map(|note| SubmitError::LevelHeld(note.into()))
+        } else {
+            below_floor(&self.cluster_without_findings())
+                .map(|it| SubmitError::BelowFloor(it.into()))
+        };
+        reason.unwrap_or(SubmitError::UpgradeUnderWay)
     }
 
     async fn await_outcome(

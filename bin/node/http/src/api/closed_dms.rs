@@ -13,7 +13,7 @@ use crate::{
 super::table! {
     /// Close a direct conversation until its next message.
     ///
-    /// It stays in `GET /v1/conversations`, with `closed`, and its read marker does not move. Requires feature level 17.
+    /// It stays in `GET /v1/conversations`, with `closed`, and its read marker does not move.
     put "/v1/direct/{user}/closed" => close_direct [guest] {
         tag = "message",
         params(("user" = schema::Name, Path)),
@@ -29,7 +29,7 @@ super::table! {
 
     /// Close a group DM until its next message.
     ///
-    /// Any other channel is refused with `not_closable`. Requires feature level 17.
+    /// Any other channel is refused with `not_closable`.
     put "/v1/channels/{name}/closed" => close_group [guest] {
         tag = "message",
         params(("name" = schema::Name, Path)),

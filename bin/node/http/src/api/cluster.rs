@@ -74,14 +74,6 @@ super::table! {
         tag = "admin",
         responses((status = 200, description = "The problems", body = NodeFindings)),
     }
-
-    /// List the reasons why the previous release could not start from the present state.
-    ///
-    /// Owners and admins only. The list is empty once the feature level has risen beyond that release.
-    get "/v1/admin/cluster/rollback" => rollback {
-        tag = "admin",
-        responses((status = 200, description = "The obstacles", body = RollbackCheck)),
-    }
 }
 
 /// The host's wall clock, which may be wrong.
@@ -151,17 +143,6 @@ async fn findings(
     Ok(Json(NodeFindings { findings: call.node_findings(caller).await? }))
 }
 
-async fn rollback(
-    call: RequestContext,
-    caller: Caller,
-    _: Params<EmptyQuery>,
-) -> Result<Json<RollbackCheck>, ApiError> {
-    let obstacles = call.rollback_obstacles(caller).await?;
-    Ok(Json(RollbackCheck {
-        obstacles: obstacles.iter().map(|it| format!("{it} ({})", it.hint)).collect(),
-    }))
-}
-
 /// The cluster's recent failures, failovers and recoveries.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -176,14 +157,6 @@ pub(crate) struct ClusterTimeline {
 pub(crate) struct NodeFindings {
     /// Empty if the node has found no problem.
     findings: Vec<NodeFinding>,
-}
-
-/// The result of checking whether the previous release could load the state.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct RollbackCheck {
-    /// Each obstacle with its fix, in English.
-    obstacles: Vec<String>,
 }
 
 /// The result of checking a node's state against the rules of policy.

@@ -36,7 +36,7 @@ async fn snapshot_policy(
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct SnapshotPolicy {
-    /// False if an owner has turned `device_snapshots` off, and below feature level 18.
+    /// False if an owner has turned `device_snapshots` off.
     allowed: bool,
     /// A copy from a cluster with another id is not of this team.
     cluster_id: String,

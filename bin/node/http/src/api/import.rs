@@ -64,7 +64,7 @@ super::table! {
 
     /// Set the job titles and time zones of accounts while an import is running.
     ///
-    /// Only imported accounts that nobody has signed in to are changed. This needs feature level 17.
+    /// Only imported accounts that nobody has signed in to are changed.
     post "/v1/import/profiles" => import_profiles {
         tag = "admin", request_body = ImportProfiles,
         responses((status = 200, description = "The profiles are set", body = ProfilesImported)),
@@ -208,7 +208,7 @@ pub(crate) struct ImportSteps {
     first: u64,
     #[cfg_attr(test, schema(value_type = Vec<ImportStep>, max_items = 256))]
     steps: Vec<Object<ImportStep>>,
-    /// The origins of the steps, by position. They need feature level 14.
+    /// The origins of the steps, by position.
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = Vec<StepOrigin>, max_items = 256))]
     origins: Vec<Object<StepOrigin>>,

@@ -54,7 +54,7 @@ super::table! {
 
     /// Change a member's stored addresses.
     ///
-    /// The node keeps its data and its vote. This needs feature level 16.
+    /// The node keeps its data and its vote.
     post "/v1/admin/cluster/nodes/{node}/address" => set_address {
         tag = "admin",
         request_body = SetAddress,
@@ -547,7 +547,7 @@ pub(crate) struct TimeToConfirm {
 pub(crate) struct TimeConfirmed {
     /// The node that received the request.
     pub(crate) node: u64,
-    /// False if that had no effect: below feature level 17, the node has no clock gap and does not lead.
+    /// False if that had no effect.
     pub(crate) confirmed: bool,
     /// The node's current time.
     #[cfg_attr(test, schema(value_type = schema::Time))]

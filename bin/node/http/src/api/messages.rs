@@ -568,7 +568,7 @@ impl From<MessageView> for Message {
     }
 }
 
-/// Until all nodes are upgraded, the state may have one emoji in two spellings, which are shown as one.
+/// Old data may have one emoji in two spellings, which are shown as one.
 fn reactions_json(reactions: Vec<(String, Vec<String>)>) -> Vec<(String, Vec<String>)> {
     let mut json = Vec::<(String, Vec<String>)>::new();
     for (emoji, mut users) in reactions {

@@ -22,7 +22,7 @@ super::table! {
 
     /// Turn off-site backups on or off.
     ///
-    /// This needs the signature of the node's own key, and feature level 18. Even an owner is refused, with `host_only`.
+    /// This needs the signature of the node's own key. Even an owner is refused, with `host_only`.
     put "/v1/admin/offsite" => set_offsite {
         tag = "admin", request_body = SetOffsite,
         responses((status = 204, description = "The cluster has stored the setting")),

@@ -52,7 +52,7 @@ pub(crate) struct SetProfile {
     /// The time at which the status expires. By default it stays until it is changed.
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     status_until: Option<String>,
-    /// One line of at most 100 characters. An empty one removes it. More than 100 bytes require feature level 17.
+    /// One line of at most 100 characters. An empty one removes it.
     job_title: Option<String>,
     /// An IANA name such as `Europe/Berlin`, from which others see your local time. An empty one removes it.
     time_zone: Option<String>,

@@ -107,7 +107,7 @@ pub(crate) struct MarkRead {
     pub(crate) upto: u64,
     /// The newest `Holdfast-Index` or cursor that you have seen. It replaces the idempotency key: the marker is ignored
     /// if you have joined the conversation or marked a message as unread since. The node may delay such a marker by 250 ms.
-    /// It has no effect on threads. Requires feature level 14.
+    /// It has no effect on threads.
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     as_of: Option<Id>,
 }

@@ -51,7 +51,7 @@ async fn change(
     Ok(Json(call.change_settings(caller, key.id, params.changes()).await?.into()))
 }
 
-/// The team settings. Those for signing in and push are absent below feature level 12.
+/// The team settings.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Settings {
@@ -64,28 +64,22 @@ pub(crate) struct Settings {
     /// The default retention period in seconds, which channels can override; absent if messages are kept forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
-    /// The undo period in seconds; absent below feature level 15.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schema(value_type = Option<schema::UndoWithin>))]
-    undo_within: Option<u64>,
+    /// The undo period in seconds.
+    #[cfg_attr(test, schema(value_type = schema::UndoWithin))]
+    undo_within: u64,
     /// A warning about a possibly unintended effect of these settings; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     notice: Option<&'static str>,
     /// Whether push notifications are sent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    push: Option<bool>,
+    push: bool,
     /// Whether push notifications include message text.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    push_text: Option<bool>,
+    push_text: bool,
     /// Whether everyone must use two-factor authentication.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    require_second_factor: Option<bool>,
+    require_second_factor: bool,
     /// Whether people other than owners can log in with a password.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    password_login: Option<bool>,
+    password_login: bool,
     /// Whether unknown people get an account through single sign-on.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sso_signup: Option<bool>,
+    sso_signup: bool,
     /// The group at the provider that those people must be in; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     sso_group: Option<String>,
@@ -95,15 +89,11 @@ pub(crate) struct Settings {
     /// Whether e-mail notifications include message text. Absent if this node has no relay.
     #[serde(skip_serializing_if = "Option::is_none")]
     email_text: Option<bool>,
-    /// Absent, like `call_url`, until all nodes are upgraded.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    link_previews: Option<LinkPreviews>,
+    link_previews: LinkPreviews,
     /// The URL pattern of the call button; empty if there is none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    call_url: Option<String>,
-    /// Whether web clients may keep recent messages on their devices; absent below feature level 18.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    device_snapshots: Option<bool>,
+    call_url: String,
+    /// Whether web clients may keep recent messages on their devices.
+    device_snapshots: bool,
 }
 
 /// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
@@ -197,15 +187,15 @@ impl From<service::Settings> for Settings {
             retention: retention_s,
             undo_within: undo_within_s,
             notice,
-            push: policies.as_ref().map(|it| it.push),
-            push_text: policies.as_ref().map(|it| it.push_text),
-            require_second_factor: policies.as_ref().map(|it| it.require_second_factor),
-            password_login: policies.as_ref().map(|it| it.password_login),
-            sso_signup: policies.as_ref().map(|it| it.sso_signup),
-            email: policies.as_ref().filter(|_| has_email).map(|it| it.email),
-            email_text: policies.as_ref().filter(|_| has_email).map(|it| it.email_text),
-            sso_group: policies.and_then(|it| it.sso_group),
-            link_previews: link_previews.map(Into::into),
+            push: policies.push,
+            push_text: policies.push_text,
+            require_second_factor: policies.require_second_factor,
+            password_login: policies.password_login,
+            sso_signup: policies.sso_signup,
+            email: has_email.then_some(policies.email),
+            email_text: has_email.then_some(policies.email_text),
+            sso_group: policies.sso_group,
+            link_previews: link_previews.into(),
             call_url,
             device_snapshots,
         }

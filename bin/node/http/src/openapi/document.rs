@@ -73,6 +73,8 @@ pub(crate) fn document() -> Value {
     require_one_value(&mut components["schemas"]["ChangeUserGroup"], "array");
     let items = &mut components["schemas"]["SetPreferences"]["properties"]["items"];
     (items["minProperties"], items["maxProperties"]) = (1.into(), chat::batch::PARTS_MAX.into());
+    items["propertyNames"] = json!({"$ref": "#/components/schemas/PreferenceKey"});
+    items["additionalProperties"] = json!({"$ref": "#/components/schemas/PreferenceValue"});
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
     code["enum"] = error::CODES.iter().copied().collect();
     code["x-statuses"] =

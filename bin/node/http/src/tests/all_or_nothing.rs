@@ -1,13 +1,9 @@
-//! A rejected request changes nothing, at the feature level of batches and below it.
+//! A rejected request changes nothing.
 
 mod field_pairs;
 
-use chat::{
-    Body, Command, Register, RequestId,
-    batch::PARTS_MAX,
-    limits::{LEVEL_16, LEVEL_17},
-};
-use engine::genesis::token_hash;
+use chat::{Body, Command, Register, RequestId, batch::PARTS_MAX, limits::NEWEST_LEVEL};
+use engine::{feature_level::FLOOR_LEVEL, genesis::token_hash};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
@@ -17,7 +13,6 @@ use super::{
     harness::{Node, OWNER_TOKEN, TestResponse, key, recv_frame, soon},
 };
 
-const LEVELS: [u16; 2] = [LEVEL_16, LEVEL_17];
 const SETTINGS: &str = "PATCH /v1/admin/settings";
 
 /// Hashing a password for each team would take most of the tests' time.
@@ -37,7 +32,7 @@ struct Team {
 }
 
 impl Team {
-    async fn at(level: u16) -> Self {
+    async fn start() -> Self {
         let node = Node::start();
         connect_outbox(&node);
         let password_hash = PASSWORD_HASH.get_or_init(hash_password).await;
@@ -64,7 +59,6 @@ impl Team {
         ] {
             node.write(&owner, request, body).await;
         }
-        node.core.set_feature_level(level);
         Self { node, owner }
     }
 
@@ -96,8 +90,8 @@ fn counter() -> impl Fn(u8) -> String {
     }
 }
 
-/// Requests that use a derived id below level 17.
-fn split_requests() -> [(&'static str, Value); 9] {
+/// Requests with several parts or recipients, or with one part that is sent as a batch.
+fn batched_requests() -> [(&'static str, Value); 9] {
     [
         (SETTINGS, json!({"name": "Acme", "erase_within": 600})),
         (SETTINGS, json!({"undo_within": 600})),
@@ -116,46 +110,28 @@ fn split_requests() -> [(&'static str, Value); 9] {
 
 #[tokio::test]
 async fn a_retry_has_no_second_effect_also_across_the_upgrade() {
-    for [first, second] in [[LEVEL_16; 2], LEVELS, [LEVEL_17; 2]] {
-        let team = Team::at(first).await;
-        for (request, body) in split_requests() {
-            let (key, mut results) = (fresh_key(), Vec::new());
-            for level in [first, second] {
-                team.node.core.set_feature_level(level);
-                results.push((
-                    team.must(&key, request, &body).await,
-                    team.get("/v1/admin/audit").await,
-                ));
-            }
-            assert_eq!(results[0], results[1], "{request} {body} at {first} and {second}");
+    let team = Team::start().await;
+    for (request, body) in batched_requests() {
+        let (key, mut results) = (fresh_key(), Vec::new());
+        for level in [FLOOR_LEVEL, NEWEST_LEVEL] {
+            team.node.core.set_feature_level(level);
+            results
+                .push((team.must(&key, request, &body).await, team.get("/v1/admin/audit").await));
         }
-    }
-}
-
-#[tokio::test]
-async fn a_request_that_was_interrupted_below_level_17_is_finished_by_its_retry() {
-    for level in LEVELS {
-        let (team, key) = (Team::at(level).await, fresh_key());
-        // This is the command that the leader committed before it died.
-        team.must(&key, SETTINGS, &json!({"erase_within": 600})).await;
-        team.must(&fresh_key(), SETTINGS, &json!({"erase_within": 900})).await;
-        let settings =
-            team.must(&key, SETTINGS, &json!({"erase_within": 600, "name": "Acme"})).await;
-        assert_eq!(json!([settings["erase_within"], settings["name"]]), json!([900, "Acme"]));
+        assert_eq!(results[0], results[1], "{request} {body}");
     }
 }
 
 #[tokio::test]
 async fn a_request_uses_no_other_key_of_a_counting_client() {
-    let team = Team::at(LEVEL_17).await;
-    for (request, body) in split_requests() {
+    let team = Team::start().await;
+    for (request, body) in batched_requests() {
         let key = counter();
         team.must(&key(0), request, &body).await;
         for count in [1, 2, 15, 17, 20, 32, 33] {
             team.must(&key(count), "POST /v1/messages", &json!({"to": "@gus", "text": "hi"})).await;
         }
     }
-    // Below level 17, the last request's name would have had the id of the first request.
     let key = counter();
     let bodies = [
         json!({"name": "A"}),
@@ -168,36 +144,20 @@ async fn a_request_uses_no_other_key_of_a_counting_client() {
 }
 
 #[tokio::test]
-async fn a_part_that_needs_an_upgrade_or_a_used_key_stops_the_others() {
-    let (team, key) = (Team::at(LEVEL_16 - 1).await, counter());
-    team.must(&key(1), "POST /v1/messages", &json!({"to": "@bob", "text": "hi"})).await;
-    let before = team.node.service.applied_index();
-    for (field, code) in [("call_url", "upgrade_under_way"), ("name", "request_id_conflict")] {
-        assert_eq!(
-            team.send(&key(0), SETTINGS, &json!({"erase_within": 600, field: ""})).await.code(),
-            code
-        );
-    }
-    assert_eq!(team.node.service.applied_index(), before);
-}
-
-#[tokio::test]
 async fn several_preferences_are_set_together_and_each_has_a_frame() {
     const ROUTE: &str = "PATCH /v1/me/preferences";
     let items = |count| json!({"items": (0..count).map(|it| (format!("k{it:02}"), "v")).collect::<Value>()});
-    for level in LEVELS {
-        let team = Team::at(level).await;
-        let (mut socket, _) = team.node.follow(&team.owner, None).await;
-        for (body, code) in [
-            (json!({"items": {"a": "1", "b": "\n"}}), "preference_invalid"),
-            (items(PARTS_MAX + 1), "malformed"),
-        ] {
-            assert_eq!(team.send(&fresh_key(), ROUTE, &body).await.code(), code);
-        }
-        team.must(&fresh_key(), ROUTE, &items(PARTS_MAX)).await;
-        assert_eq!(team.get("/v1/me/preferences").await, items(PARTS_MAX));
-        for number in 0..PARTS_MAX {
-            assert_eq!(recv_frame(&mut socket).await["key"], format!("k{number:02}"));
-        }
+    let team = Team::start().await;
+    let (mut socket, _) = team.node.follow(&team.owner, None).await;
+    for (body, code) in [
+        (json!({"items": {"a": "1", "b": "\n"}}), "preference_invalid"),
+        (items(PARTS_MAX + 1), "malformed"),
+    ] {
+        assert_eq!(team.send(&fresh_key(), ROUTE, &body).await.code(), code);
+    }
+    team.must(&fresh_key(), ROUTE, &items(PARTS_MAX)).await;
+    assert_eq!(team.get("/v1/me/preferences").await, items(PARTS_MAX));
+    for number in 0..PARTS_MAX {
+        assert_eq!(recv_frame(&mut socket).await["key"], format!("k{number:02}"));
     }
 }

@@ -236,19 +236,6 @@ async fn invalid_uploads_and_attachments_are_rejected() {
     assert_eq!(send(&node, &ann, "", &[&json!("999")]).await.code(), "no_such_file");
 }
 
-/// During a rolling upgrade, some nodes run the previous release.
-#[tokio::test]
-async fn files_require_all_nodes_to_be_upgraded() {
-    let node = Node::start();
-    let (ann, _) = general(&node).await;
-    let file = upload(&node, &ann, "a.png", bytes(5)).await;
-    node.core.set_feature_level(5);
-    assert_eq!(upload(&node, &ann, "b.png", bytes(5)).await.code(), "upgrade_under_way");
-    let message = send(&node, &ann, "hi", &[&file.json["id"]]).await;
-    assert_eq!((message.status.as_u16(), message.code()), (503, "upgrade_under_way"));
-    node.send(&ann, "#general", "without a file").await;
-}
-
 #[tokio::test]
 async fn a_ticket_downloads_one_file_while_its_session_may() {
     let node = Node::start();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use chat::limits::LEVEL_14;
 use engine::seal::SealKey;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -23,14 +22,11 @@ async fn open_page(node: &Node, token: &str) -> Socket {
 }
 
 #[tokio::test]
-async fn tokens_are_logged_only_without_a_seal_key_or_the_feature_level() {
+async fn tokens_are_logged_only_without_a_seal_key() {
     let node = Node::start();
     let login = node.register("ann").await;
-    for (has_key, level, entries) in
-        [(false, LEVEL_14, 2), (true, LEVEL_14 - 1, 2), (true, LEVEL_14, 0)]
-    {
+    for (has_key, entries) in [(false, 2), (true, 0)] {
         node.service.set_seal_key(has_key.then(SealKey::generate));
-        node.core.set_feature_level(level);
         let before = node.service.applied_index();
         let token = renew(&node, &renew(&node, &login).await).await;
         node.follow(&token, None).await;
@@ -84,6 +80,6 @@ async fn a_quiet_page_on_a_crowded_node_gets_only_rare_heartbeats_until_the_clus
         (in_a_row, frames) = (if is_small_heartbeat { in_a_row + 1 } else { 0 }, frames + 1);
         assert!(frames < 100, "{frame}");
     }
-    node.core.set_feature_level(2);
+    node.core.set_feature_level(engine::feature_level::FLOOR_LEVEL);
     while recv_frame(&mut page).await["type"] != "cluster" {}
 }

@@ -203,9 +203,6 @@ async fn a_post_fetches_no_link_and_notifies_only_the_people_that_it_names() {
     assert_eq!([&message["text"], &message["mentions"]], [&json!(body), &json!(["bob"])]);
     node.write(&olga, &format!("PATCH {path}"), json!({"text": "https://b.test/"})).await;
     assert_eq!(node.core.query(|state| state.queued_links().count()), 0);
-
-    node.core.set_feature_level(16);
-    assert_eq!(post().await["error"]["code"], "upgrade_under_way");
 }
 
 #[tokio::test]

@@ -1,15 +1,10 @@
 //! Normalization of message bodies and names: the result does not depend on the editor or platform that produced
 //! them.
 
-use chat::{Action, Command, Rejection, RequestId, Target};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
-use tokio::time::{Duration, Instant};
 
-use super::{
-    fresh_key,
-    harness::{Node, PASSWORD, TestResponse, recv_frame, send_frame, two_users},
-};
+use super::harness::{Node, PASSWORD, recv_frame, two_users};
 
 #[tokio::test]
 async fn line_breaks_and_bom_are_normalized_on_send_and_edit() {
@@ -49,35 +44,6 @@ async fn error_locates_a_forbidden_control_character() {
     {
         let message = response.json["error"]["message"].as_str().unwrap();
         assert!(message.contains(position) && message.contains("U+001B"), "{message}");
-    }
-}
-
-/// The outcome recorded by an older build is returned when the request is retried on this one.
-#[tokio::test]
-async fn a_retry_across_an_upgrade_is_the_same_request() {
-    let node = Node::start();
-    let (ann, _bob) = two_users(&node).await;
-    let (mut socket, _) = node.follow(&ann, None).await;
-    for (text, rejected) in [("one\r\ntwo", Some(Rejection::TextControl)), ("\u{feff}one", None)] {
-        let key = fresh_key();
-        let (to, text) = (Target::user("bob"), text.to_owned());
-        let send = Action::Send { to, text: text.clone(), reply_to: None, after_request: None };
-        let body = node.body(&ann, send);
-        let command = Command::new(RequestId::parse(&key).unwrap(), body);
-        let soon = Instant::now() + Duration::from_secs(60);
-        let first = node.service.submit(&command, soon).await.unwrap().outcome;
-        assert_eq!(first.err(), rejected);
-        let request = node.request(Method::POST, "/v1/messages").bearer_auth(&ann);
-        let request = request.header("Idempotency-Key", &key);
-        let retried = TestResponse::of(request.json(&json!({"to": "@bob", "text": text}))).await;
-        let frame = json!({"type": "send", "request_id": key, "to": "@bob", "text": text});
-        if rejected.is_some() {
-            assert_eq!(retried.code(), "text_control");
-            send_frame(&mut socket, &frame).await;
-            assert_eq!(recv_frame(&mut socket).await["error"]["code"], "text_control");
-        } else {
-            assert_eq!((retried.status, &retried.json["text"]), (StatusCode::OK, &json!("one")));
-        }
     }
 }
 

@@ -62,7 +62,6 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/admin/cluster/bodies", "", Needs::Admin),
     ("/v1/admin/cluster/policy", "", Needs::Admin),
     ("/v1/admin/cluster/findings", "", Needs::Admin),
-    ("/v1/admin/cluster/rollback", "", Needs::Admin),
     ("/v1/admin/cluster/confirm-time", "", Needs::Record),
     ("/v1/admin/cluster/settings", "", Needs::Admin),
     ("/v1/admin/email", "", Needs::Admin),

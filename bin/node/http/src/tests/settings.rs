@@ -1,16 +1,21 @@
 //! Team settings: permissions and partial updates.
 
 use reqwest::{Method, StatusCode};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::harness::{Node, OWNER_TOKEN, PASSWORD};
 
 const SETTINGS: &str = "/v1/admin/settings";
 
+/// The settings that these tests change, and their notice.
+fn basic(all: &Value) -> Value {
+    let keys = ["name", "registration", "erase_within", "retention", "notice"];
+    keys.into_iter().filter_map(|key| Some((key, all.get(key)?.clone()))).collect()
+}
+
 #[tokio::test]
 async fn settings_support_partial_updates_and_require_permission() {
     let node = Node::start();
-    node.core.set_feature_level(chat::limits::LEVEL_11);
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     let owner = owner.json["token"].as_str().unwrap().to_owned();
@@ -22,20 +27,20 @@ async fn settings_support_partial_updates_and_require_permission() {
     let notice = "registration is open: anyone who can reach the cluster can sign up and read all public channels";
     let open = |erase_within| json!({"name": name, "registration": "open", "erase_within": erase_within, "notice": notice});
     let before = open(day);
-    assert_eq!(node.get(SETTINGS, &owner).await.json, before);
-    assert_eq!(set(&owner, Some(json!({}))).await.json, before);
+    assert_eq!(basic(&node.get(SETTINGS, &owner).await.json), before);
+    assert_eq!(basic(&set(&owner, Some(json!({}))).await.json), before);
     let changed = set(&owner, Some(json!({"erase_within": 5}))).await;
-    assert_eq!(changed.json, open(5));
+    assert_eq!(basic(&changed.json), open(5));
     let both = json!({"name": name, "registration": "closed", "erase_within": 365 * day});
-    assert_eq!(set(&owner, Some(both.clone())).await.json, both);
-    assert_eq!(node.get(SETTINGS, &owner).await.json, both);
+    assert_eq!(basic(&set(&owner, Some(both.clone())).await.json), both);
+    assert_eq!(basic(&node.get(SETTINGS, &owner).await.json), both);
 
     let invited = set(&owner, Some(json!({"registration": "invite"}))).await;
     assert_eq!(
-        invited.json,
+        basic(&invited.json),
         json!({"name": name, "registration": "invite", "erase_within": 365 * day})
     );
-    assert_eq!(set(&owner, Some(both.clone())).await.json, both);
+    assert_eq!(basic(&set(&owner, Some(both.clone())).await.json), both);
 
     let body = json!({"name": "carol", "password": PASSWORD});
     let late = node.call(Method::POST, "/v1/register", None, Some(body)).await;
@@ -46,7 +51,7 @@ async fn settings_support_partial_updates_and_require_permission() {
     // A rejected update changes no other setting.
     let wrong = set(&owner, Some(json!({"registration": "open", "erase_within": 0}))).await;
     assert_eq!(wrong.code(), "erase_within_invalid");
-    assert_eq!(node.get(SETTINGS, &owner).await.json, both);
+    assert_eq!(basic(&node.get(SETTINGS, &owner).await.json), both);
 }
 
 #[tokio::test]

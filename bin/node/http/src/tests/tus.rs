@@ -1,6 +1,6 @@
 //! The requirements that tus 1.0 places on a server: its core, and each extension that the node announces.
 
-use chat::limits::{FILE_BYTES_DEFAULT, LEVEL_7, UPLOAD_METADATA_BYTES_MAX};
+use chat::limits::{FILE_BYTES_DEFAULT, UPLOAD_METADATA_BYTES_MAX};
 use jiff::{SignedDuration, Timestamp, fmt::rfc2822};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
@@ -115,15 +115,13 @@ async fn head_reports_offset_length_and_metadata_and_is_never_cached() {
 }
 
 #[tokio::test]
-async fn metadata_is_limited_and_does_not_block_a_rolling_upgrade() {
+async fn metadata_is_limited() {
     let client = Client::start().await;
     let longest = "k".repeat(UPLOAD_METADATA_BYTES_MAX);
     let path = client.create(&[("Upload-Metadata", &longest)]).await;
     assert_eq!(client.head(&path).await.header("upload-metadata"), longest);
     let headers = [("Upload-Length", "5"), ("Upload-Metadata", &format!("{longest}k"))];
     assert_eq!(client.send(Method::POST, FILES, &headers, "").await.code(), "malformed");
-    client.node.core.set_feature_level(LEVEL_7 - 1);
-    client.create(&[("Upload-Metadata", "filename YQ==")]).await;
 }
 
 #[tokio::test]

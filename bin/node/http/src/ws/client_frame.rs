@@ -38,7 +38,7 @@ pub(crate) enum ClientFrame {
         idle: bool,
     },
     /// Requests fewer frames: no cluster status in which only log positions have changed, rarer heartbeats from a
-    /// crowded node, and no `typing` frames where many people are watching. Requires feature level 14.
+    /// crowded node, and no `typing` frames where many people are watching.
     Quiet {
         quiet: bool,
     },

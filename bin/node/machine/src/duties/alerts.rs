@@ -7,11 +7,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chat::{
-    State, SystemAction,
-    email::AlertTime,
-    limits::{DAY_US, LEVEL_17},
-};
+use chat::{State, SystemAction, email::AlertTime, limits::DAY_US};
 
 use crate::duty::{Duty, Effect, Event, Node, Now};
 
@@ -60,7 +56,7 @@ impl Duty for Alerter {
     }
 
     fn step(&mut self, node: &Node<'_>, event: Event<Self>) -> Vec<Effect<Self>> {
-        let is_active = node.leads() && !node.is_stopping && node.status.level >= LEVEL_17;
+        let is_active = node.leads() && !node.is_stopping;
         Vec::from_iter(self.handle(node.state, node.now(), is_active, event))
     }
 }

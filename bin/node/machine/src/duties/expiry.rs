@@ -10,7 +10,7 @@ use std::time::Duration;
 use chat::{
     Body, ConversationId, SystemAction,
     email::MailStep,
-    limits::{LEVEL_17, SECOND_US},
+    limits::SECOND_US,
     uptime::{ExpiryTime, Uptime},
 };
 
@@ -94,8 +94,7 @@ impl Duty for Expiry {
             (Event::Proposed(_, Proposed::Accepted), _) | (_, None) => 0,
             (Event::Proposed(..), Some(failed)) => failed + 1,
         };
-        // Below that level the fold deletes by the date, which may be wrong.
-        let is_active = node.leads() && node.status.level >= LEVEL_17;
+        let is_active = node.leads();
         let time = date_us(node).into();
         let searches = SEARCHES.iter().enumerate().skip(first);
         let (found, body) = searches

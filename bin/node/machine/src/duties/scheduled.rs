@@ -6,7 +6,6 @@ use std::{collections::VecDeque, time::Duration};
 
 use chat::{
     AccountId, Body, SystemAction,
-    limits::LEVEL_14,
     scheduled::{Due, Repeat, RepeatDue},
 };
 
@@ -68,7 +67,6 @@ impl Duty for Poster {
             && self.in_flight == 0
             && (std::mem::take(&mut self.has_progress) || is_poll)
             && node.leads()
-            && node.status.level >= LEVEL_14
             && let Some(now_us) = node.clock.due_us()
         {
             if node.state.must_hold_overdue() {

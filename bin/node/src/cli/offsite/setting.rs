@@ -10,10 +10,7 @@ use std::{
 };
 
 use advice::On;
-use chat::{
-    limits::LEVEL_18,
-    offsite::{EVERY_S_MAX, KEEP},
-};
+use chat::offsite::{EVERY_S_MAX, KEEP};
 use clap::Args;
 use engine::{
     config::{Config, parse_days},
@@ -124,14 +121,7 @@ pub(super) fn off(host: &Host) -> Result<(), NodeError> {
 
 fn connect(config: &Config) -> Result<(LocalNode<'_>, OffsiteRecord), NodeError> {
     let node = LocalNode::new(config)?;
-    let record = block_on(async {
-        if node.status().await?.level < LEVEL_18 {
-            return Err(NodeError::Usage(format!(
-                "off-site backups need feature level {LEVEL_18}: upgrade all nodes, and release a held level"
-            )));
-        }
-        node.get(ROUTE).await
-    })?;
+    let record = block_on(node.get(ROUTE))?;
     Ok((node, record))
 }
 

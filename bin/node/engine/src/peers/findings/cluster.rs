@@ -9,6 +9,7 @@ use replicated_log::peers::{
 
 use super::{Code, NodeFinding, clocks};
 use crate::{
+    feature_level::{FLOOR_LEVEL, floor},
     peers::{ClusterView, NodeView},
     site::site,
     units::format_size,
@@ -36,7 +37,7 @@ pub(crate) fn find(view: &ClusterView) -> Vec<NodeFinding> {
             Code::LinkDown.finding(&it.detail, fix).on(it.node)
         }
     }));
-    found.extend(level(view));
+    found.extend(if view.level < floor() { below_floor(view) } else { level(view) });
     found.extend(clocks::find(view));
     // A third cannot join while they do not both work.
     if view.nodes.len() == 2 && view.mode != "fenced" && view.nodes.iter().all(|it| it.reachable) {
@@ -229,6 +230,34 @@ fn fence(view: &ClusterView, node: &NodeView) -> Vec<NodeFinding> {
         )
     });
     failures.chain(unset).collect()
+}
+
+/// Names the members that keep the level below the floor. Without any, it is about to rise.
+pub(crate) fn below_floor(view: &ClusterView) -> Option<NodeFinding> {
+    // A release that is too old for the peer protocol is refused.
+    let is_refused =
+        |id| view.problems.iter().any(|it| it.node == id && it.cause == Cause::Refused);
+    // A voter that was dropped for its silence is not waited for.
+    let late = view.nodes.iter().filter(|it| it.level < FLOOR_LEVEL && it.part != "known");
+    let (old, absent): (Vec<_>, Vec<_>) = late.partition(|it| it.reachable || is_refused(it.id));
+    let [old, absent] = [old, absent].map(|all| Vec::from_iter(all.iter().map(|it| it.id)));
+    let upgrade = (!old.is_empty()).then(|| {
+        (format!("upgraded on {}", nodes(&old, "and")), Action::Upgrade.on(On::Nodes(old)))
+    });
+    let start = absent.first().map(|first| {
+        let remove = Advice::run(format!("chatctl cluster remove {first}"));
+        let fix = Action::Start.on(On::Nodes(absent.clone())).or(When::Lasts, remove);
+        (format!("started on {}", nodes(&absent, "and")), fix)
+    });
+    let (what, fix) =
+        upgrade.into_iter().chain(start).reduce(|(one, first), (other, second)| {
+            (format!("{one} and {other}"), first.then(second))
+        })?;
+    let detail = format!(
+        "the cluster refuses writes at feature level {}, and reaches {FLOOR_LEVEL} only once Holdfast is {what}",
+        view.level
+    );
+    Some(Code::LevelTooLow.finding(detail, fix).failed_if(true))
 }
 
 fn level(view: &ClusterView) -> Option<NodeFinding> {

@@ -1,5 +1,5 @@
 //! The packets in which each node broadcasts its own findings and checksums. They are JSON, so that later releases can
-//! add codes and fields. Releases before 0.7.0 ignore them.
+//! add codes and fields.
 
 use std::{
     collections::BTreeMap,

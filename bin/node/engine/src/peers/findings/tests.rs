@@ -16,6 +16,7 @@ use super::{
 use crate::{
     clock::{FrozenTimestamps, utc::rfc3339},
     config::Config,
+    feature_level::FLOOR_LEVEL,
     peers::{
         ClusterView, NodeView, acme::AcmeStatus, backup::BackupStatus,
         certificate::PublicCertificate,
@@ -24,9 +25,22 @@ use crate::{
 };
 
 fn healthy() -> ClusterView {
-    let node = |id| NodeView { id, part: "voter", reachable: true, ..NodeView::default() };
+    let node = |id| NodeView {
+        id,
+        part: "voter",
+        reachable: true,
+        level: FLOOR_LEVEL,
+        ..NodeView::default()
+    };
     let nodes = [1, 2, 3].map(node).into();
-    ClusterView { node: 1, leader: Some(1), serves: true, nodes, ..ClusterView::default() }
+    ClusterView {
+        node: 1,
+        level: FLOOR_LEVEL,
+        leader: Some(1),
+        serves: true,
+        nodes,
+        ..ClusterView::default()
+    }
 }
 
 fn find(view: &ClusterView, now_us: u64) -> Vec<NodeFinding> {
@@ -291,4 +305,17 @@ fn reports_are_limited_and_expire() {
     }
     assert_eq!(reports.get(last - 1, now).unwrap().findings.len(), FINDINGS_MAX);
     assert!(reports.get(last, now).is_none() && reports.get(0, now + VALID_FOR).is_none());
+}
+
+#[test]
+fn below_the_floor_the_members_to_upgrade_and_to_start_are_named() {
+    let mut view = ClusterView { level: 1, level_held: true, ..healthy() };
+    assert_eq!(codes(&view, 0), "", "the level is about to rise");
+    view.nodes[1].level = FLOOR_LEVEL - 1;
+    (view.nodes[2].level, view.nodes[2].reachable) = (0, false);
+    let found = cluster::below_floor(&view).unwrap();
+    assert!(found.detail.ends_with("is upgraded on node 2 and started on node 3"), "{found:?}");
+    assert!(found.failed && found.fix.contains("chatctl cluster remove 3"), "{found:?}");
+    view.nodes[2].part = "known";
+    assert!(cluster::below_floor(&view).unwrap().detail.ends_with("is upgraded on node 2"));
 }

@@ -13,10 +13,7 @@
 //! - the state has only the login token's hash, so the seal key and a copy of the data cannot make a token.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use chat::{
-    Action, CommandResponse, FileId, RequestId, TokenHash,
-    limits::{LEVEL_14, SECOND_US},
-};
+use chat::{Action, CommandResponse, FileId, RequestId, TokenHash, limits::SECOND_US};
 use replicated_log::Pace;
 use ring::aead::{Aad, NONCE_LEN, Nonce};
 
@@ -81,8 +78,7 @@ impl Service {
     /// the client would get a logged token because one node is down, and could then renew only through the log.
     fn access_token_key(&self, is_renewal: bool) -> Option<SealKey> {
         let key = if is_renewal { self.seal_key() } else { self.agreed_key() }.ok()?;
-        let is_supported = self.level() >= LEVEL_14;
-        (is_supported && !self.inner.reports.disputes_key_id(key.id())).then_some(key)
+        (!self.inner.reports.disputes_key_id(key.id())).then_some(key)
     }
 }
 

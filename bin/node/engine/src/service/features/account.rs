@@ -89,9 +89,7 @@ impl RequestContext {
             attempt.failed();
             return Err(rejection.into());
         }
-        let credentials =
-            self.read_untracked(|state| Some(state.password_hash(&name)?.phc.to_owned()));
-        let password_hash = shared.passwords.hash(password, request.salt(), credentials).await?;
+        let password_hash = shared.passwords.hash(password, request.salt()).await?;
         let (token, token_hash) = generate_token()?;
         let body = chat::Register { name: name.clone(), password_hash, invite, token_hash };
         let accepted =
@@ -209,7 +207,7 @@ impl RequestContext {
         password: Option<&str>,
         erase_messages: bool,
     ) -> Result<(), ServiceError> {
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         let action = Action::DeleteAccount { password_generation, erase_messages };
         self.execute(caller, request, action).await.map(drop)
     }
@@ -226,9 +224,9 @@ impl RequestContext {
         new: String,
     ) -> Result<(), ServiceError> {
         let new = password::NewPassword::new(new)?;
-        let (password_generation, phc) = self.reauthenticate(caller, Some(request), old).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), old).await?;
         let passwords = &self.service.shared.passwords;
-        let password_hash = passwords.hash(new, request.salt(), Some(phc)).await?;
+        let password_hash = passwords.hash(new, request.salt()).await?;
         let action = Action::SetPassword { password_generation, password_hash };
         self.execute(caller, request, action).await.map(drop)
     }

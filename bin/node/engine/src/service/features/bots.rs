@@ -6,7 +6,6 @@ use chat::{
         BotView,
         cards::{BotPost, Byline},
     },
-    limits::LEVEL_14,
 };
 
 use super::{account::validate_new_name, api_tokens::clamp_label, users::lookup_username};
@@ -110,7 +109,7 @@ impl RequestContext {
         )?;
         let post = BotPost { conversation, text, cards, mentions: mentions.clone(), everyone };
         let byline = Byline { sender, command };
-        let action = if byline == Byline::default() || self.service.level() < LEVEL_14 {
+        let action = if byline == Byline::default() {
             BotAction::Post(post)
         } else {
             BotAction::PostWithByline(post, Box::new(byline))

@@ -6,7 +6,6 @@ use chat::{
     Action, MessageAction, MessageId, MessageView, Posting, Rejection, RequestId, Target,
     TokenHash,
     bots::{blocks::Blocks, layout::Layout},
-    limits::LEVEL_16,
     normalize,
 };
 use slack_format::api::BotMessage;
@@ -36,7 +35,7 @@ impl RequestContext {
             return self.send(caller, request, &draft).await;
         }
         let Draft { to, text, reply_to, thread_only, broadcast, .. } = draft;
-        let has_blocks = self.check_blocks(&text, &layout, &blocks).await?;
+        blocks.check(&layout, &text)?;
         let (mentions, everyone) = self.service.admit_mentions(caller.account, &text, broadcast)?;
         let to = Target::parse_lenient(&to);
         let posting = Posting { to, text, reply_to, after_request: None, mentions, everyone };
@@ -46,7 +45,7 @@ impl RequestContext {
             layout: layout.into(),
             blocks: blocks.into(),
         };
-        let command = command_of(caller, request, supported(action, has_blocks));
+        let command = command_of(caller, request, Action::Message(action));
         let accepted = self.submit(&command).await;
         self.send_result(caller.account, command, accepted).await
     }
@@ -65,28 +64,14 @@ impl RequestContext {
         if layout == Layout::default() && blocks == Blocks::default() {
             return self.edit(caller, request, message, &text).await;
         }
-        let has_blocks = self.check_blocks(&text, &layout, &blocks).await?;
+        blocks.check(&layout, &text)?;
         let action = MessageAction::EditWithBlocks {
             message,
             text,
             layout: layout.into(),
             blocks: blocks.into(),
         };
-        self.change(caller, request, supported(action, has_blocks)).await
-    }
-
-    /// Validates a message, and returns whether the cluster can store its blocks.
-    async fn check_blocks(
-        &self,
-        text: &str,
-        layout: &Layout,
-        blocks: &Blocks,
-    ) -> Result<bool, ServiceError> {
-        blocks.check(layout, text)?;
-        if layout.check(text).is_err() {
-            self.service.await_level(LEVEL_16, self.deadline).await?;
-        }
-        Ok(self.service.level() >= LEVEL_16)
+        self.change(caller, request, Action::Message(action)).await
     }
 
     /// Tells a bot of a click, at most once. The fold never sees it, so the token is checked here, against the newest
@@ -134,11 +119,6 @@ impl RequestContext {
         let _permits = self.service.shared.command_limits.take(user, bot.0)?;
         self.call_bot(bot, Interaction { user, user_name, conversation, kind }).await.map(drop)
     }
-}
-
-fn supported(action: MessageAction, has_blocks: bool) -> Action {
-    let older = if has_blocks { None } else { action.without_blocks() };
-    older.unwrap_or(Action::Message(action))
 }
 
 pub(super) fn no_such_button() -> ServiceError {

@@ -9,7 +9,6 @@ use chat::{
 use super::{account::validate_new_name, users::lookup_username};
 use crate::service::{
     Caller, Kind, RequestContext, ServiceError,
-    batch::legacy_request_id,
     context::{page_size, unexpected_result},
 };
 
@@ -130,15 +129,15 @@ impl RequestContext {
             Some(title) => TeamAction::SetTitledChannel { change, title: validate_title(&title)? },
             None => TeamAction::SetChannel(change),
         };
-        let mut steps = Vec::new();
+        let mut parts = Vec::new();
         if has_other || is_announcement.is_none() {
-            steps.push((request, Part::Team(action)));
+            parts.push(Part::Team(action));
         }
         if let Some(enabled) = is_announcement {
             let action = TeamAction::SetAnnouncement { channel: current_name.clone(), enabled };
-            steps.push((legacy_request_id(request, 1), Part::Team(action)));
+            parts.push(Part::Team(action));
         }
-        self.execute_all(caller, request, &steps).await?;
+        self.execute_all(caller, request, parts).await?;
         self.channel(caller, &current_name)
     }
 

@@ -1,6 +1,6 @@
 //! The rules for the copy of recent messages that a web client may keep on its device.
 
-use chat::limits::{LEVEL_18, SECOND_US};
+use chat::limits::SECOND_US;
 
 use crate::service::{Caller, RequestContext, ServiceError};
 
@@ -27,9 +27,8 @@ impl RequestContext {
     pub fn snapshot_policy(&self, caller: Caller) -> Result<SnapshotPolicy, ServiceError> {
         let sessions = self.sessions(caller)?;
         let session = sessions.iter().find(|(session, _)| session.id == caller.session);
-        let has_setting = self.service.level() >= LEVEL_18;
         Ok(self.read_state(|state| SnapshotPolicy {
-            is_allowed: has_setting && !state.settings().forbids_device_snapshots,
+            is_allowed: !state.settings().forbids_device_snapshots,
             cluster_id: self.service.inner.cluster_id,
             erase_within_s: state.erase_within_us() / SECOND_US,
             session_expires_us: session.map_or(0, |(session, _)| session.expires_us),

@@ -18,7 +18,6 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     AccountId, Action, Rejection, RequestId, State, SystemAction, TokenHash,
     email::{Address, Contact, EmailAction, MailStep},
-    limits::LEVEL_15,
 };
 use ring::hmac;
 pub use smtp::{Failure, Fault, Mail, Transport};
@@ -175,7 +174,7 @@ impl RequestContext {
     ) -> Result<(), ServiceError> {
         self.service.mailer()?;
         let to = self.service.seal_address(&parse_address(address)?)?;
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         self.execute_email_action(caller, request, EmailAction::Set { to, password_generation })
             .await
     }
@@ -208,7 +207,7 @@ impl RequestContext {
         request: RequestId,
         password: Option<&str>,
     ) -> Result<(), ServiceError> {
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         self.execute_email_action(caller, request, EmailAction::Remove { password_generation })
             .await
     }
@@ -254,7 +253,7 @@ impl RequestContext {
         })?;
         // A node that cannot write must not promise a mail.
         self.barrier().await?;
-        service.await_level(LEVEL_15, self.deadline).await?;
+        service.await_level(crate::feature_level::floor(), self.deadline).await?;
         let permit = mailer.resets_in_flight.take().ok_or(SubmitError::Busy)?;
         tokio::spawn(async move {
             service.queue_reset(hash).await;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use chat::{
     AccountId, Rejection, State, TokenHash,
     bots::layout::{Button, Layout},
-    limits::{self, DAY_US, LEVEL_16},
+    limits::{self, DAY_US},
 };
 use serde::{Deserialize, Serialize};
 use slack_format::api::BotMessage;
@@ -153,8 +153,7 @@ impl RequestContext {
         if replaces.is_some() { limits::caption(&text) } else { limits::text(&text) }?;
         blocks.check(&layout, &text)?;
         let Layout { cards, buttons, .. } = layout;
-        let has_buttons = !buttons.is_empty() && self.service.level() >= LEVEL_16;
-        let new_id = has_buttons.then(random).transpose()?.map(u64::from_le_bytes);
+        let new_id = (!buttons.is_empty()).then(random).transpose()?.map(u64::from_le_bytes);
         let controls =
             replaces.or(new_id).map(|id| Controls { id, buttons, positions: blocks.positions });
         Ok(Ephemeral { user, conversation, thread, text, cards, controls })

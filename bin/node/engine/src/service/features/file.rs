@@ -49,7 +49,7 @@ pub struct Download {
 
 impl RequestContext {
     /// Creates a file whose content follows through [`upload`](Self::upload). A retry with the same request id
-    /// returns the same file. A client's `metadata` is stored with it, unless some node has not been upgraded yet.
+    /// returns the same file. A client's `metadata` is stored with it.
     ///
     /// # Errors
     /// The metadata is invalid, or the file exceeds a limit.
@@ -64,8 +64,7 @@ impl RequestContext {
         let bytes = about.bytes;
         self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let is_atomic = self.service.level() >= limits::LEVEL_13;
-        let action = match metadata.clone().filter(|_| is_atomic) {
+        let action = match metadata {
             Some(metadata) => FileAction::BeginWithMetadata { file: about, metadata },
             None => FileAction::Begin(about),
         };
@@ -74,9 +73,6 @@ impl RequestContext {
         let CommandResponse::FileBegun { file } = accepted.response else {
             return Err(unexpected_result(&accepted));
         };
-        if let Some(metadata) = metadata {
-            self.set_upload_metadata(caller, file, metadata).await?;
-        }
         self.file(caller, file)
     }
 
@@ -140,22 +136,6 @@ impl RequestContext {
     #[must_use]
     pub fn unsent_file(&self, caller: Caller, file: FileId) -> Option<UploadView> {
         self.service.inner.fold.state().upload(caller.account, file)
-    }
-
-    /// Stores a client's metadata with an upload. Does nothing if the upload already has metadata or has been sent,
-    /// or if some node has not been upgraded yet.
-    async fn set_upload_metadata(
-        &self,
-        caller: Caller,
-        file: FileId,
-        metadata: String,
-    ) -> Result<(), ServiceError> {
-        let is_missing = self.unsent_file(caller, file).is_some_and(|it| it.metadata.is_empty());
-        if !is_missing || self.service.level() < limits::LEVEL_7 {
-            return Ok(());
-        }
-        let action = Action::File(FileAction::SetMetadata { file, metadata });
-        self.execute(caller, self.service.request_id()?, action).await.map(drop)
     }
 
     /// Returns the team's maximum file size in bytes, as this node knows it.
@@ -288,19 +268,7 @@ impl RequestContext {
         change: SetFileLimits,
     ) -> Result<(), ServiceError> {
         let action = Action::File(FileAction::SetLimits(change));
-        let needs_upgrade = |error: &ServiceError| {
-            error.code == Rejection::FileLimitsInvalid.code()
-                && limits::file_limits(&change, limits::LEVEL_15).is_ok()
-        };
-        self.execute(caller, request, action).await.map(drop).map_err(|error| {
-            let [each, all] =
-                [limits::EARLY_FILE_BYTES_MAX, limits::EARLY_ALL_FILES_BYTES_MAX].map(format_size);
-            if !needs_upgrade(&error) {
-                return error;
-            }
-            let detail = format!("the limits are {each} and {all} until the upgrade is complete");
-            error.with_detail(Some(detail)).with_detail(self.service.level_hold_note())
-        })
+        self.execute(caller, request, action).await.map(drop)
     }
 
     /// Reads the file chunk in entry `index`.

@@ -97,27 +97,15 @@ impl Draft {
     /// # Errors
     /// `after_request` is not a valid request id, or a thread-only message is not a reply.
     pub fn action(&self) -> Result<Action, ServiceError> {
-        Ok(self.actions()?.0)
-    }
-
-    /// Returns the action and, if it differs, the unnormalized action that older versions built.
-    fn actions(&self) -> Result<(Action, Option<Action>), ServiceError> {
         if self.thread_only && self.reply_to.is_none() {
             return Err(ServiceError::malformed("`thread_only` requires `reply_to`"));
         }
         let text = normalize::text(&self.text);
-        // Older versions had neither attachments nor thread-only replies.
-        let differs = text != self.text && self.files.is_empty() && !self.thread_only;
-        let unnormalized = differs.then(|| self.action_with_text(&self.text));
-        Ok((self.action_with_text(&text)?, unnormalized.transpose()?))
-    }
-
-    /// An oversized body is truncated to just over the limit, which is enough for the fold to reject it.
-    fn action_with_text(&self, text: &str) -> Result<Action, ServiceError> {
+        // An oversized body is truncated to just over the limit, which is enough for the fold to reject it.
         let end = text.floor_char_boundary(limits::TEXT_BYTES_MAX + char::MAX_LEN_UTF8);
         Ok(Action::Send {
             to: Target::parse_lenient(&self.to),
-            text: text.get(..end).unwrap_or(text).to_owned(),
+            text: text.get(..end).unwrap_or(&text).to_owned(),
             reply_to: self.reply_to,
             after_request: self.after_request.as_deref().map(RequestId::parse).transpose()?,
         })
@@ -135,30 +123,19 @@ impl RequestContext {
         request: RequestId,
         draft: &Draft,
     ) -> impl Future<Output = Result<Sent, ServiceError>> + Send + use<> {
-        let command = |action| command_of(caller, request, action);
-        let pending = draft.actions().and_then(|(action, unnormalized)| {
-            let normalized = command(self.resolve_mentions(caller.account, action, draft)?);
-            Ok((self.submit(&normalized), normalized, unnormalized.map(command).map(Box::new)))
+        let pending = draft.action().and_then(|action| {
+            let command =
+                command_of(caller, request, self.resolve_mentions(caller.account, action, draft)?);
+            Ok((self.submit(&command), command))
         });
         let context = self.clone();
-        // Rare paths are boxed to keep the future small.
         async move {
-            let (submitted, command, unnormalized) = pending?;
-            let accepted = match (submitted.await, unnormalized) {
-                // An older version may have handled this request id without normalizing the body. Resubmit
-                // that form to get the original outcome.
-                (Err(error), Some(unnormalized))
-                    if error.code == Rejection::RequestIdConflict.code() =>
-                {
-                    Box::pin(context.submit(&unnormalized)).await
-                }
-                (result, _) => result,
-            };
-            context.send_result(caller.account, command, accepted).await
+            let (submitted, command) = pending?;
+            context.send_result(caller.account, command, submitted.await).await
         }
     }
 
-    /// Adds the attachments and, once every node supports them, the resolved mentions.
+    /// Adds the attachments and the resolved mentions.
     fn resolve_mentions(
         &self,
         author: AccountId,
@@ -167,9 +144,6 @@ impl RequestContext {
     ) -> Result<Action, ServiceError> {
         let Action::Send { to, text, reply_to, after_request } = send else { return Ok(send) };
         let is_plain = draft.files.is_empty() && !draft.thread_only;
-        if is_plain && self.service.level() < limits::LEVEL_5 {
-            return Ok(Action::Send { to, text, reply_to, after_request });
-        }
         let (mentions, everyone) = self.service.admit_mentions(author, &text, draft.broadcast)?;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         // Truncate to one over the limit, which is enough for the fold to reject the message.

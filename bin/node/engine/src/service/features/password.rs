@@ -54,25 +54,12 @@ impl Passwords {
     }
 
     /// Hashes a new password to a PHC string. The salt comes from the request id, so a retry gives the same hash.
-    /// `current_hash` is the account's current hash, if any.
     pub(crate) async fn hash(
         &self,
         password: NewPassword,
         salt: [u8; 16],
-        current_hash: Option<String>,
     ) -> Result<String, ServiceError> {
-        let NewPassword { raw, normalized } = password;
-        let hashed = self.run(move || {
-            // Older versions hashed passwords without normalizing them. If one of them executed this request, reuse
-            // its hash, or the retry would count as a different request.
-            if normalized != raw && current_hash.is_some() {
-                let raw_hash = phc(&raw, salt)?;
-                if current_hash == Some(raw_hash.to_string()) {
-                    return Ok(raw_hash);
-                }
-            }
-            phc(&normalized, salt)
-        });
+        let hashed = self.run(move || phc(&password.0, salt));
         let hashed: Result<PasswordHash, _> = hashed.await?;
         hashed.map(|hashed| hashed.to_string()).map_err(|error| hashing_failed(&error))
     }
@@ -135,7 +122,7 @@ mod tests {
     use super::*;
 
     async fn hash(passwords: &Passwords, password: &str) -> Result<String, ServiceError> {
-        passwords.hash(NewPassword::new(password.to_owned())?, [7; 16], None).await
+        passwords.hash(NewPassword::new(password.to_owned())?, [7; 16]).await
     }
 
     #[tokio::test]
@@ -161,14 +148,6 @@ mod tests {
                 let is_match = passwords.verify(typed, Some(current_hash.clone())).await.unwrap();
                 assert!(is_match, "{typed:?} opens {stored:?}");
             }
-            let retried = passwords
-                .hash(
-                    NewPassword::new(stored.to_owned()).unwrap(),
-                    [7; 16],
-                    Some(current_hash.clone()),
-                )
-                .await;
-            assert_eq!(retried.unwrap(), current_hash, "a retry stays the same request");
         }
     }
 

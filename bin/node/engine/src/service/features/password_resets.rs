@@ -161,19 +161,14 @@ impl RequestContext {
         let link = token_hash(extract_token(link));
         self.barrier().await?;
         let now_us = self.service.clock_us();
-        let credentials = self.read_untracked(|state| {
-            let account = state.reset_link(&link, now_us)?;
-            let phc = state.password_hash(&state.name(account)?)?.phc.to_owned();
-            Some((account, phc))
-        });
-        let Some((account, phc)) = credentials else {
+        let Some(account) = self.read_untracked(|state| state.reset_link(&link, now_us)) else {
             attempt.failed();
             return Err(Rejection::ResetUnknown.into());
         };
         self.read_untracked(|state| state.check_password_login(account))?;
         let is_rescue = self.read_untracked(|state| state.is_rescue_link(&link, now_us));
         let check = if is_rescue { None } else { self.check_request_code(account, request, code)? };
-        let password_hash = shared.passwords.hash(password, request.salt(), Some(phc)).await?;
+        let password_hash = shared.passwords.hash(password, request.salt()).await?;
         let (token, token_hash) = generate_token()?;
         let reset = chat::Reset { account, link, password_hash, token_hash };
         let command = match check {

@@ -8,7 +8,7 @@ use chat::{
     limits,
 };
 
-use crate::service::{Caller, RequestContext, ServiceError, batch::steps_of};
+use crate::service::{Caller, RequestContext, ServiceError};
 
 impl RequestContext {
     /// Returns the caller's preferences, which sync across their devices.
@@ -40,7 +40,7 @@ impl RequestContext {
         let parts = items
             .into_iter()
             .map(|(key, value)| Part::Team(TeamAction::SetPreference { key, value }));
-        self.execute_all(caller, request, &steps_of(request, parts)).await
+        self.execute_all(caller, request, parts.collect()).await
     }
 
     /// Sets a preference. An empty value removes it.

@@ -8,7 +8,7 @@ use chat::{
 
 use crate::{
     clock::repeat::is_known_zone,
-    service::{Account, Caller, RequestContext, ServiceError, batch::legacy_request_id},
+    service::{Account, Caller, RequestContext, ServiceError},
 };
 
 impl RequestContext {
@@ -29,11 +29,11 @@ impl RequestContext {
         let display_name = display_name.map(|name| name.trim().to_owned());
         let status = status.map(|status| Status { text: status.text.trim().to_owned(), ..status });
         let profile = SetProfile { display_name, status };
-        let mut steps = vec![(request, Part::Team(TeamAction::SetProfile(profile)))];
+        let mut parts = vec![Part::Team(TeamAction::SetProfile(profile))];
         if about != SetAbout::default() {
-            steps.push((legacy_request_id(request, 1), Part::Team(TeamAction::SetAbout(about))));
+            parts.push(Part::Team(TeamAction::SetAbout(about)));
         }
-        self.execute_all(caller, request, &steps).await?;
+        self.execute_all(caller, request, parts).await?;
         self.me(caller)
     }
 }

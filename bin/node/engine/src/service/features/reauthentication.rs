@@ -7,7 +7,7 @@ use crate::service::{Caller, RequestContext, ServiceError};
 
 impl RequestContext {
     /// Verifies the password or, without one, that the session was just confirmed at the provider. Returns the
-    /// password's generation and hash.
+    /// password's generation.
     ///
     /// A retry of `request` always passes, because it gets the original outcome and has no effect. Pass it only if the
     /// change is a command with exactly that id.
@@ -16,7 +16,7 @@ impl RequestContext {
         caller: Caller,
         request: Option<RequestId>,
         password: Option<&str>,
-    ) -> Result<(u32, String), ServiceError> {
+    ) -> Result<u32, ServiceError> {
         caller.require_session()?;
         self.barrier().await?;
         let credentials = self.read_untracked(|state| {
@@ -34,15 +34,15 @@ impl RequestContext {
             let is_confirmed = self
                 .read_untracked(|state| state.is_confirmed(caller.account, caller.session, now_us));
             return if is_confirmed || is_retry() {
-                Ok((generation, phc))
+                Ok(generation)
             } else {
                 Err(Rejection::ConfirmationRequired.into())
             };
         };
         let shared = &self.service.shared;
         let attempt = shared.login_throttle.reauthentication(&name)?;
-        if shared.passwords.verify(password, Some(phc.clone())).await? || is_retry() {
-            Ok((generation, phc))
+        if shared.passwords.verify(password, Some(phc)).await? || is_retry() {
+            Ok(generation)
         } else {
             attempt.failed();
             Err(Rejection::BadCredentials.into())

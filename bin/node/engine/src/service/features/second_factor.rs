@@ -8,7 +8,7 @@ mod provisioning;
 
 use chat::{
     AccountAction, AccountId, Action, Rejection, RequestId, TokenHash,
-    limits::{LEVEL_12, SECOND_US},
+    limits::SECOND_US,
     sealed::Sealed,
     second_factor::{Code, CodeCheck, SecondFactor},
 };
@@ -92,8 +92,6 @@ impl RequestContext {
         proof: Proof<'_>,
     ) -> Result<Provisioning, ServiceError> {
         let (password_generation, check) = self.check_proof(caller, request, proof).await?;
-        // Nodes of an older version may have no seal key, which would be a misleading error.
-        self.service.await_level(LEVEL_12, self.deadline).await?;
         let purpose = Purpose::TotpSeed(caller.account);
         let seed = self.service.seal(purpose, &random::<SEED_BYTES>()?)?;
         let action = AccountAction::BeginEnrollment { password_generation, check, seed };
@@ -279,7 +277,7 @@ impl RequestContext {
         request: RequestId,
         Proof { password, code }: Proof<'_>,
     ) -> Result<(u32, Option<CodeCheck>), ServiceError> {
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         Ok((password_generation, self.check_request_code(caller.account, request, code)?))
     }
 

@@ -8,7 +8,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     AccountId, Action, Rejection, RequestId, Role, SessionId, State, TeamAction, TokenHash,
     api_tokens::TokenScope,
-    limits::{DAY_US, LEVEL_4, SECOND_US},
+    limits::{DAY_US, SECOND_US},
 };
 use futures_util::FutureExt as _;
 
@@ -154,7 +154,7 @@ impl RequestContext {
             ),
         });
         let is_due = due_us.is_some_and(|due_us| now_us >= due_us);
-        if !is_due || self.service.level() < LEVEL_4 {
+        if !is_due {
             return;
         }
         let (Ok(permit), Ok(request)) = (

@@ -13,10 +13,7 @@ use chat::{
 };
 
 pub use self::policies::Policies;
-use crate::service::{
-    Caller, RequestContext, ServiceError,
-    batch::{Step, legacy_request_id},
-};
+use crate::service::{Caller, RequestContext, ServiceError};
 
 /// Warning for open registration. A loopback address is no exception: a published port or a proxy may forward to it.
 const OPEN_REGISTRATION_WARNING: &str = "registration is open: anyone who can reach the cluster can sign up and read all public channels";
@@ -32,20 +29,20 @@ pub struct Settings {
     pub erase_within_s: u64,
     /// The default retention in seconds, which channels can override. `None` means forever.
     pub retention_s: Option<u64>,
-    /// The undo period in seconds. `None` until every node supports it.
-    pub undo_within_s: Option<u64>,
+    /// The undo period in seconds.
+    pub undo_within_s: u64,
     /// A warning about a possibly unintended effect of the settings.
     pub notice: Option<&'static str>,
-    /// The settings for signing in and push. `None` until every node supports them.
-    pub policies: Option<Policies>,
+    /// The settings for signing in and push.
+    pub policies: Policies,
     /// Whether this node has a relay, without which the settings for e-mail do nothing.
     pub has_email: bool,
-    /// The conversations whose links get previews. `None` until every node supports them.
-    pub link_previews: Option<PreviewScope>,
-    /// The URL pattern for calls, which may be empty. `None` until every node supports it.
-    pub call_url: Option<String>,
-    /// Whether web clients may keep messages on their devices. `None` until every node supports it.
-    pub device_snapshots: Option<bool>,
+    /// The conversations whose links get previews.
+    pub link_previews: PreviewScope,
+    /// The URL pattern for calls, which may be empty.
+    pub call_url: String,
+    /// Whether web clients may keep messages on their devices.
+    pub device_snapshots: bool,
 }
 
 impl RequestContext {
@@ -79,24 +76,21 @@ impl RequestContext {
         let is_retry = self.read_untracked(|state| state.remembers(caller.account, request));
         let enables_push = changes.contains(&SettingChange::Set(Setting::Push(true)));
         if changes.iter().any(SettingChange::is_policy) {
-            self.check_policies(caller, &changes, is_retry).await?;
+            self.check_policies(caller, &changes, is_retry)?;
         }
-        let steps = steps(request, changes);
+        changes.sort_by_key(position);
+        let parts = Vec::from_iter(changes.into_iter().map(Part::Setting));
         if enables_push && self.read_untracked(|state| state.push_key().is_none()) {
             // A rejected request must not leave a key behind.
-            self.try_parts(
-                caller,
-                &steps.iter().map(|(_, part)| part.clone()).collect::<Vec<_>>(),
-            )?;
+            self.try_parts(caller, &parts)?;
             self.service.ensure_push_key().await?;
         }
-        self.execute_all(caller, request, &steps).await?;
+        self.execute_all(caller, request, parts).await?;
         Ok(self.current_settings())
     }
 
-    /// Checks the rules that the fold does not know or cannot explain. Below feature level 17, it does not even see a
-    /// policy that keeps its value.
-    async fn check_policies(
+    /// Checks the rules that the fold does not know or cannot explain.
+    fn check_policies(
         &self,
         caller: Caller,
         changes: &[SettingChange],
@@ -107,9 +101,6 @@ impl RequestContext {
                 .check_permission(caller.account, Permission::SetSignInPolicy)
                 .map(|()| Policies::of(state))
         })?;
-        let is_newer = |it| matches!(it, &SettingChange::Set(Setting::DeviceSnapshots(_)));
-        let level = if changes.iter().any(is_newer) { limits::LEVEL_18 } else { limits::LEVEL_12 };
-        self.service.await_level(level, self.deadline).await?;
         if is_retry {
             return Ok(());
         }
@@ -128,17 +119,14 @@ impl RequestContext {
     }
 
     fn current_settings(&self) -> Settings {
-        let level = self.service.level();
-        let has_links = level >= limits::LEVEL_16;
         self.read_state(|state| Settings {
-            undo_within_s: (level >= limits::LEVEL_15).then(|| state.undo_within_us() / SECOND_US),
-            policies: (level >= limits::LEVEL_12).then(|| Policies::of(state)),
+            undo_within_s: state.undo_within_us() / SECOND_US,
+            policies: Policies::of(state),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             has_email: self.service.mailer().is_ok(),
-            link_previews: has_links.then(|| state.preview_scope()),
-            call_url: has_links.then(|| state.call_url().to_owned()),
-            device_snapshots: (level >= limits::LEVEL_18)
-                .then(|| !state.settings().forbids_device_snapshots),
+            link_previews: state.preview_scope(),
+            call_url: state.call_url().to_owned(),
+            device_snapshots: !state.settings().forbids_device_snapshots,
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
@@ -167,41 +155,24 @@ fn normalize(change: &mut SettingChange) -> Result<(), ServiceError> {
     Ok(())
 }
 
-/// The position of the undo period. It is applied first, so that it protects against a retention in the same request.
-const UNDO_POSITION: u8 = 15;
-
-/// A setting's position in a request, which is frozen because retries depend on it.
+/// A setting's position in a request, which is frozen because retries depend on it. The undo period is first, so that it
+/// protects against a retention in the same request.
 const fn position(change: &SettingChange) -> u8 {
     match change {
-        SettingChange::EraseWithin { .. } => 0,
-        SettingChange::Set(Setting::KeepForever | Setting::KeepFor { .. }) => 1,
-        SettingChange::Registration(_) => 2,
-        SettingChange::Name(_) => 3,
-        SettingChange::Set(Setting::UndoWithin { .. }) => UNDO_POSITION,
-        SettingChange::Set(Setting::Push(_)) => 16,
-        SettingChange::Set(Setting::PushText(_)) => 17,
-        SettingChange::Set(Setting::RequireSecondFactor(_)) => 18,
-        SettingChange::Set(Setting::SsoOnly(_)) => 19,
-        SettingChange::SsoSignup { .. } => 20,
-        SettingChange::Set(Setting::Email(_)) => 21,
-        SettingChange::Set(Setting::EmailText(_)) => 22,
-        SettingChange::Set(Setting::LinkPreviews(_)) => 32,
-        SettingChange::CallUrl(_) => 33,
-        SettingChange::Set(Setting::DeviceSnapshots(_)) => 34,
+        SettingChange::Set(Setting::UndoWithin { .. }) => 0,
+        SettingChange::EraseWithin { .. } => 1,
+        SettingChange::Set(Setting::KeepForever | Setting::KeepFor { .. }) => 2,
+        SettingChange::Registration(_) => 3,
+        SettingChange::Name(_) => 4,
+        SettingChange::Set(Setting::Push(_)) => 5,
+        SettingChange::Set(Setting::PushText(_)) => 6,
+        SettingChange::Set(Setting::RequireSecondFactor(_)) => 7,
+        SettingChange::Set(Setting::SsoOnly(_)) => 8,
+        SettingChange::SsoSignup { .. } => 9,
+        SettingChange::Set(Setting::Email(_)) => 10,
+        SettingChange::Set(Setting::EmailText(_)) => 11,
+        SettingChange::Set(Setting::LinkPreviews(_)) => 12,
+        SettingChange::CallUrl(_) => 13,
+        SettingChange::Set(Setting::DeviceSnapshots(_)) => 14,
     }
-}
-
-fn steps(request: RequestId, mut changes: Vec<SettingChange>) -> Vec<Step> {
-    changes.sort_by_key(position);
-    // The ids of the first four settings are numbered without gaps.
-    let number = |count, change: &SettingChange| {
-        Some(position(change)).filter(|it| *it >= UNDO_POSITION).unwrap_or(count)
-    };
-    let mut numbered: Vec<_> =
-        (0..=u8::MAX).zip(changes).map(|(count, it)| (number(count, &it), it)).collect();
-    numbered.sort_by_key(|(number, _)| *number != UNDO_POSITION);
-    numbered
-        .into_iter()
-        .map(|(number, it)| (legacy_request_id(request, number), Part::Setting(it)))
-        .collect()
 }

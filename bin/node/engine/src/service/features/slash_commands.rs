@@ -228,7 +228,6 @@ impl RequestContext {
         let endpoint = if let Some(url) = url {
             self.service.seal_endpoint(purpose, url)?
         } else {
-            self.service.await_level(limits::LEVEL_15, self.deadline).await?;
             self.service.seal_unchecked(purpose, "")?
         };
         let command =

@@ -26,7 +26,7 @@ use std::{
 
 use chat::{
     AccountAction, AccountId, Action, Rejection, RequestId, Role, State, TokenHash,
-    limits::LEVEL_12, sessions::Approval,
+    sessions::Approval,
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
 pub use oidc::HttpClient;
@@ -205,7 +205,6 @@ impl RequestContext {
         let sso = self.service.sso()?;
         sso.provider()?;
         drop(sso.admission.admit(from)?);
-        self.service.await_level(LEVEL_12, self.deadline).await?;
         let goal = self.sso_goal(purpose).await?;
         let origin = self.service.inner.public.clone().or(origin);
         let origin = origin.unwrap_or_else(|| self.service.address());
@@ -241,7 +240,7 @@ impl RequestContext {
         request: RequestId,
         password: Option<&str>,
     ) -> Result<(), ServiceError> {
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         let is_refused = self.read_untracked(|state| {
             self.must_stay_linked(state, caller.account)
                 && !state.remembers(caller.account, request)
@@ -291,7 +290,7 @@ impl RequestContext {
                 Ok(Goal::Login { link: link.map(|link| token_hash(extract_token(link))) })
             }
             SsoPurpose::Link { caller, password } => {
-                let (password_generation, _) = self.reauthenticate(caller, None, password).await?;
+                let password_generation = self.reauthenticate(caller, None, password).await?;
                 Ok(Goal::Link {
                     account: caller.account,
                     session: caller.session,

@@ -1,6 +1,6 @@
 //! Pending actions: listing them, undoing them, and ending their period on a full disk.
 
-use chat::{Rejection, RequestId, TeamAction, limits::LEVEL_16, normalize, undo::PendingView};
+use chat::{Rejection, RequestId, TeamAction, normalize, undo::PendingView};
 
 use super::account::validate_new_name;
 use crate::service::{Caller, Kind, RequestContext, ServiceError, context::page_size};
@@ -46,8 +46,7 @@ impl RequestContext {
     /// Withdraws a pending action. A deleted channel returns, under `name` if there is one.
     ///
     /// # Errors
-    /// The action is not pending, the caller may not undo it, the channel's name is taken, or the cluster is
-    /// below [`LEVEL_16`] and release 0.5.0 could not load the result.
+    /// The action is not pending, the caller may not undo it, or the channel's name is taken.
     pub async fn undo(
         &self,
         caller: Caller,
@@ -56,47 +55,14 @@ impl RequestContext {
         name: Option<&str>,
     ) -> Result<(), ServiceError> {
         let name = name.map(|name| validate_new_name(normalize::name(name, '#'))).transpose()?;
-        self.check_undo_loads(caller, request, id).await?;
         let undone = self.execute_team_action(caller, request, TeamAction::Undo { id, name }).await;
-        undone.map_err(|error| {
+        undone.map(drop).map_err(|error| {
             if error.code != Rejection::ChannelExists.code() {
                 return error;
             }
             let hint =
                 format!("restore it under another name: `chatctl admin undo {id} --name NAME`");
             ServiceError { hint, ..error }
-        })?;
-        // A role change can commit between the check and the undo, and no command of level 15 makes the two atomic. Each
-        // repair changes somebody's access, so that is left to an owner.
-        for obstacle in self.read_untracked(chat::State::rollback_obstacles) {
-            tracing::warn!(
-                account = obstacle.account.0,
-                "release 0.5.0 cannot load the current state; `chatctl doctor` shows the fix"
-            );
-        }
-        Ok(())
-    }
-
-    /// Refuses a new undo whose result release 0.5.0 could not load, while the cluster may still run that release.
-    async fn check_undo_loads(
-        &self,
-        caller: Caller,
-        request: RequestId,
-        id: u64,
-    ) -> Result<(), ServiceError> {
-        if self.read_untracked(chat::State::data_level) >= LEVEL_16 {
-            return Ok(());
-        }
-        // This node may not have applied the role change yet, or the first attempt of this request.
-        self.barrier().await?;
-        let obstacle = self.read_untracked(|state| {
-            state
-                .undo_obstacle(caller.account, id)
-                .filter(|_| !state.remembers(caller.account, request))
-        });
-        obstacle.map_or(Ok(()), |it| {
-            Err(ServiceError::new(Kind::Conflict, "undo_needs_upgrade", it.to_string(), &*it.hint)
-                .with_detail(self.service.level_hold_note()))
         })
     }
 
@@ -111,7 +77,7 @@ impl RequestContext {
         id: u64,
         password: Option<&str>,
     ) -> Result<(), ServiceError> {
-        let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
+        let password_generation = self.reauthenticate(caller, Some(request), password).await?;
         // The first attempt may have freed the space.
         let is_retry = self.read_untracked(|state| state.remembers(caller.account, request));
         if !is_retry && !self.service.refuses_ordinary_uploads() {

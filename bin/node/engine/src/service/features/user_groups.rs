@@ -8,7 +8,7 @@ use chat::{
 };
 
 use super::{account::validate_new_name, bots::lookup_bot_name, users::lookup_username};
-use crate::service::{Caller, RequestContext, ServiceError, batch::steps_of, context::page_size};
+use crate::service::{Caller, RequestContext, ServiceError, context::page_size};
 
 /// A page ends once its groups have this many members.
 const PAGE_MEMBERS: usize = 5 * USER_GROUP_MEMBERS_MAX;
@@ -118,7 +118,7 @@ impl RequestContext {
     ) -> Result<UserGroupView, ServiceError> {
         let name = lookup_username(name).or(Err(Rejection::NoSuchUserGroup))?;
         let parts = actions.into_iter().map(|action| Part::UserGroup(name.clone(), action));
-        self.execute_all(caller, request, &steps_of(request, parts)).await?;
+        self.execute_all(caller, request, parts.into_iter().collect()).await?;
         // The change succeeded even if the group has been deleted since.
         Ok(self.read_state(|state| state.user_group(&name)).unwrap_or(UserGroupView {
             name,

@@ -12,11 +12,7 @@ use self::{name_query::NameQuery, status::AccountFilter};
 use super::account::validate_new_name;
 use crate::{
     search::query::QUERY_BYTES_MAX,
-    service::{
-        Caller, RequestContext, ServiceError,
-        batch::{Step, legacy_request_id},
-        context::page_size,
-    },
+    service::{Caller, RequestContext, ServiceError, context::page_size},
 };
 
 /// Changes to an account. `None` leaves a field unchanged.
@@ -83,24 +79,22 @@ impl RequestContext {
         let end = change
             .guest
             .map(|it| TeamAction::SetGuestEnd { user: user.clone(), until_us: it.until_us });
-        // The request ids of the role and the suspension are those that earlier releases derived.
-        let suspension = change.suspended.map(|it| (u8::from(role.is_some()), suspend(it)));
         let name =
             change.name.map(|it| validate_new_name(normalize::name(&it, '@'))).transpose()?;
-        let rename = name.map(|name| (3, TeamAction::RenameUser { user: user.clone(), name }));
-        let actions = [rename, role.map(|it| (0, it)), end.map(|it| (2, it)), suspension];
+        let rename = name.map(|name| TeamAction::RenameUser { user: user.clone(), name });
+        let actions = [rename, role, end, change.suspended.map(suspend)];
         if actions.iter().all(Option::is_none) && !change.leaves_hidden_channels {
             return Err(ServiceError::malformed(
                 "specify a name, a role, an end, or whether the account is suspended",
             ));
         }
-        let step = |(number, action)| (legacy_request_id(request, number), Part::Team(action));
-        let steps: Vec<_> = actions.into_iter().flatten().map(step).collect();
+        let parts: Vec<_> = actions.into_iter().flatten().map(Part::Team).collect();
+        let has_parts = !parts.is_empty();
         let removal = TeamAction::RemoveFromHiddenChannel { user: user.clone() };
         if change.leaves_hidden_channels {
-            self.try_removal(caller, request, &steps, &removal).await?;
+            self.try_removal(caller, request, &parts, &removal).await?;
         }
-        self.execute_all(caller, request, &steps).await?;
+        self.execute_all(caller, request, parts).await?;
         if change.leaves_hidden_channels {
             let count = self.read_untracked(|state| {
                 Some(state.hidden_channels(caller.account, state.undeleted_account(&user)?).count())
@@ -110,7 +104,7 @@ impl RequestContext {
                 let result = self
                     .execute_team_action(caller, self.service.request_id()?, removal.clone())
                     .await;
-                result.map_err(|error| error.after_changes(steps.len() + done > 0))?;
+                result.map_err(|error| error.after_changes(has_parts || done > 0))?;
             }
         }
         Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
@@ -121,15 +115,14 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        steps: &[Step],
+        parts: &[Part],
         removal: &TeamAction,
     ) -> Result<(), ServiceError> {
-        self.service.await_level(limits::LEVEL_16, self.deadline).await?;
         self.barrier().await?;
         if self.read_untracked(|state| state.remembers(caller.account, request)) {
             return Ok(());
         }
-        let parts = steps.iter().map(|(_, part)| part.clone()).chain([Part::Team(removal.clone())]);
+        let parts = parts.iter().cloned().chain([Part::Team(removal.clone())]);
         Ok(self.try_parts(caller, &parts.collect::<Vec<_>>())?)
     }
 }

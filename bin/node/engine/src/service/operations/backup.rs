@@ -5,7 +5,7 @@ mod entries;
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chat::{AccountId, Rejection, Role, SystemAction, limits::LEVEL_7};
+use chat::{AccountId, Rejection, Role, SystemAction};
 use machine::Chat;
 use replicated_log::backup::{CHUNK_BYTES, check_state};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
@@ -135,9 +135,8 @@ impl Service {
             entries: bodies.remaining(),
             cluster_name: self.inner.cluster_name.clone(),
         };
-        // Until every node is upgraded, the previous release must be able to restore the backup.
         let core = self.inner.core.borrow().clone();
-        let settings = (core.level >= LEVEL_7).then_some(core.config.settings);
+        let settings = Some(core.config.settings);
         let state = state.without_sessions();
         let entries = Entries::new(
             bodies,

@@ -9,10 +9,7 @@ use std::{
 };
 
 use advice::{Action, Advice, On};
-use chat::{
-    Role, State, Usage,
-    limits::{LEVEL_18, SECOND_US},
-};
+use chat::{Role, State, Usage, limits::SECOND_US};
 use election::Micros;
 use replicated_log::{addresses::differences, check::Memory as _, threads::memory::HostMemory};
 use tokio::task::spawn_blocking;
@@ -171,8 +168,7 @@ impl Service {
         if !self.can_serve() {
             return Vec::new();
         }
-        let is_exposed =
-            view.level >= LEVEL_18 && view.backup.as_ref().is_some_and(|it| it.shares_data_disk);
+        let is_exposed = view.backup.as_ref().is_some_and(|it| it.shares_data_disk);
         let (record, uploading) = (self.offsite(), Arc::clone(&self.checks().uploading));
         let mut found = offsite::of_cluster(&record, is_exposed, now_us);
         if self.is_leader() {

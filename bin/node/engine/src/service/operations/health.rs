@@ -34,7 +34,7 @@ impl Service {
         self.with_findings(self.cluster_without_findings())
     }
 
-    pub(super) fn cluster_without_findings(&self) -> ClusterView {
+    pub(in crate::service) fn cluster_without_findings(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
         let overdue_s = self.metrics().jobs.retention_overdue.get();

@@ -1,17 +1,17 @@
 //! Membership and other cluster changes, which an operator can request through any node.
 
-use chat::{
-    Body, Command, Role, State, SystemAction,
-    limits::{LEVEL_16, LEVEL_18, LEVEL_19},
-};
+use chat::{Body, Command, Role, State, SystemAction, limits::LEVEL_19};
 use election::{NodeId, StoreId};
 use replicated_log::ChangeError;
-use replication::{Change, Member, ProposeError, Setting};
+use replication::{Change, Member, ProposeError, Setting, Settings};
 use tokio::time::Instant;
 
-use crate::service::{
-    Caller, ClusterView, RequestContext, Service, ServiceError, SubmitError, error::Kind,
-    submit::ATTEMPT_MIN,
+use crate::{
+    feature_level::floor,
+    service::{
+        Caller, ClusterView, RequestContext, Service, ServiceError, SubmitError, error::Kind,
+        submit::ATTEMPT_MIN,
+    },
 };
 
 /// The sender of a request about the cluster.
@@ -57,11 +57,11 @@ impl RequestContext {
         change: Change,
     ) -> Result<u64, ServiceError> {
         let account = self.require_admin_or_host(operator).await?;
-        // Unlike the runtime's level, this also covers a member that has been down since this node started.
+        // A member that does not know one of these changes would take it for another.
         let names_store = matches!(&change, Change::Add(member) if member.store.is_some());
-        let needed =
-            if change.sets_address() { Some(LEVEL_16) } else { names_store.then_some(LEVEL_19) };
-        if needed.is_some_and(|needed| self.service.level() < needed) {
+        if change.sets_address() || change.settings_after(Settings::default()).is_some() {
+            self.service.await_level(floor(), self.deadline).await?;
+        } else if names_store && self.service.level() < LEVEL_19 {
             let mut error = ServiceError::from(ChangeError::Refused(ProposeError::Unsupported));
             if let Some(note) = self.service.level_hold_note() {
                 let held = ServiceError::from(SubmitError::LevelHeld(note.into()));
@@ -154,7 +154,7 @@ impl RequestContext {
 
     /// Keeps `invite` from giving this id to another host.
     async fn record_node_id(&self, NodeId(id): NodeId) -> Result<(), ServiceError> {
-        if self.service.level() >= LEVEL_18 && self.read_untracked(State::highest_node_id) < id {
+        if self.service.has_floor() && self.read_untracked(State::highest_node_id) < id {
             let body = Body::System(SystemAction::NodeId(id));
             self.submit(&Command::new(self.service.request_id()?, body)).await?;
         }
@@ -175,16 +175,10 @@ impl RequestContext {
         let all = Change::set_all(settings).ok_or_else(|| ServiceError::malformed(ranges))?;
         self.require_role(caller, Role::Admin).await?;
         settings.iter().try_for_each(|setting| self.service.check_against_heartbeat(*setting))?;
-        if settings.len() > 1 && self.has_batches() {
-            return self.change_cluster(Operator::Account(caller), all).await;
+        if settings.is_empty() {
+            return Err(ServiceError::malformed("specify at least one setting"));
         }
-        let mut index = None;
-        for setting in settings {
-            let changed =
-                self.change_cluster(Operator::Account(caller), Change::Set(*setting)).await;
-            index = Some(changed.map_err(|error| error.after_changes(index.is_some()))?);
-        }
-        index.ok_or_else(|| ServiceError::malformed("specify at least one setting"))
+        self.change_cluster(Operator::Account(caller), all).await
     }
 
     /// Stops a node from leading until it restarts, or undoes that. Owners and admins only.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chat::{
     Body, Command, Rejection, Role, State, SystemAction,
-    limits::{LEVEL_17, SECOND_US, SHOWN_TIME_TOLERANCE_US},
+    limits::{SECOND_US, SHOWN_TIME_TOLERANCE_US},
 };
 use election::NodeId;
 use replicated_log::clock::ClockBehind;
@@ -30,7 +30,7 @@ impl Service {
     pub async fn log_uptime(&self) {
         let date_us = self.inner.clock.aging_us();
         let uptime = self.shared.uptime.at_stop(&self.inner.fold.state(), date_us);
-        if let Some(uptime) = uptime.filter(|_| self.is_leader() && self.level() >= LEVEL_17) {
+        if let Some(uptime) = uptime.filter(|_| self.is_leader() && self.has_floor()) {
             let result =
                 timeout(STOP_TIMEOUT, self.submit_system(SystemAction::Uptime(uptime))).await;
             tracing::debug!(?result, "proposed the uptime before stopping");
@@ -95,14 +95,13 @@ impl RequestContext {
         Ok((self.service.inner.me, had_gap || is_confirmed, date_us))
     }
 
-    /// Lets retention use this date. Returns false below level 17, where nothing expires.
+    /// Lets retention use this date. Returns false if it already does.
     async fn confirm_date(&self, date_us: u64) -> Result<bool, ServiceError> {
         let (service, counter) = (&self.service, &self.service.shared.uptime);
         let submit = async |action| {
             self.submit(&Command::new(service.request_id()?, Body::System(action))).await
         };
-        while service.level() >= LEVEL_17
-            && let Some(uptime) = self.read_untracked(|state| counter.command(state, Some(date_us)))
+        while let Some(uptime) = self.read_untracked(|state| counter.command(state, Some(date_us)))
         {
             match submit(SystemAction::Uptime(uptime)).await {
                 // The leader's own entry came first. The request's deadline limits the attempts.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use chat::{MessageMeta, Role, State, rollback::Obstacle};
+use chat::{MessageMeta, Role, State};
 use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
 use wal::Entry;
@@ -47,15 +47,6 @@ impl RequestContext {
             state.policy_violations().iter().map(ToString::to_string).collect()
         })
         .await
-    }
-
-    /// Lists the reasons why release 0.5.0 could not start from this state, while the feature level allows that release.
-    ///
-    /// # Errors
-    /// The caller is not an admin.
-    pub async fn rollback_obstacles(&self, caller: Caller) -> Result<Vec<Obstacle>, ServiceError> {
-        self.require_role(caller, Role::Admin).await?;
-        Ok(self.read_state(State::rollback_obstacles))
     }
 
     /// Digests the live entries after `after`, up to `upto` or the end of a page.

@@ -24,12 +24,12 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::{LEVEL_15, SECOND_US};
+use chat::limits::SECOND_US;
 use election::StoreId;
 use replicated_log::{check::CheckError, datadir::free_space::reserve_in_effect};
 use tokio::{
     sync::{oneshot, watch},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until},
 };
 
 pub use self::offsite::OffsiteHost;
@@ -154,12 +154,6 @@ impl Service {
         }
         *self.backup_status() = Some(status.clone());
         let mut failed_writes = 0;
-        if config.backup.incremental {
-            // A new or upgraded cluster reaches the level of restore points in a moment, unless it is held.
-            let mut core = self.inner.core.clone();
-            let is_reached = async { core.wait_for(|core| core.level >= LEVEL_15).await.is_ok() };
-            drop(timeout(QUORUM_TIMEOUT, is_reached).await);
-        }
         loop {
             match self.clean(dir.clone(), config.clone(), store).await {
                 Ok(broken) => record_broken(&mut status, &broken),
@@ -219,8 +213,7 @@ impl Service {
         // The space that backups leave free grows with the checkpoint, as the reserve does.
         config.storage.reserve_bytes =
             reserve_in_effect(config.storage.reserve_bytes, self.inner.history.checkpoint_bytes());
-        // The previous release must be able to restore the backups of a held cluster.
-        if config.backup.incremental && self.level() >= LEVEL_15 {
+        if config.backup.incremental {
             return self.take_restore_point(dir, config, store).await;
         }
         let service = self.clone();

@@ -1,10 +1,10 @@
 //! Pairs each valid field of a request with each invalid one. The routes, the fields and their values come from the
 //! OpenAPI document, and the node decides which values are valid, so a new route or field needs no entry here.
 
-use chat::limits::{COMMAND_BYTES_MAX, LEVEL_17};
+use chat::limits::COMMAND_BYTES_MAX;
 use serde_json::{Value, json};
 
-use super::{LEVELS, Team};
+use super::Team;
 use crate::{
     api, openapi,
     tests::{conformance::body_of, fresh_key},
@@ -56,7 +56,7 @@ impl Team {
         let before = self.node.service.applied_index();
         let is_accepted = self.send(&fresh_key(), request, body).await.status.is_success();
         if is_accepted && self.node.service.applied_index() > before {
-            std::mem::replace(self, Self::at(LEVEL_17).await).node.stop().await;
+            std::mem::replace(self, Self::start().await).node.stop().await;
         }
         is_accepted
     }
@@ -119,14 +119,14 @@ async fn an_invalid_field_keeps_a_valid_one_from_taking_effect() {
             continue;
         }
         let request = format!("{} {}", method.to_uppercase(), filled(path));
-        let pairs = Team::at(LEVEL_17).await.rejected_pairs(&document, &request, schema).await;
+        let pairs = Team::start().await.rejected_pairs(&document, &request, schema).await;
         println!("{request}: {} pairs", pairs.len());
         assert!(method != "patch" || !pairs.is_empty(), "{request} needs an object to edit");
-        for level in LEVELS.into_iter().filter(|_| !pairs.is_empty()) {
-            let team = Team::at(level).await;
+        if !pairs.is_empty() {
+            let team = Team::start().await;
             let before = team.visible().await;
             for body in &pairs {
-                let what = format!("{request} at level {level}: {:.200}", body.to_string());
+                let what = format!("{request}: {:.200}", body.to_string());
                 let index = team.node.service.applied_index();
                 assert!(
                     !team.send(&fresh_key(), &request, body).await.status.is_success(),
@@ -136,7 +136,7 @@ async fn an_invalid_field_keeps_a_valid_one_from_taking_effect() {
                 assert!(team.node.service.applied_index() <= index + 1, "{what}");
             }
             for (before, after) in before.iter().zip(&team.visible().await) {
-                assert_eq!(before, after, "{request} at level {level}");
+                assert_eq!(before, after, "{request}");
             }
         }
     }

@@ -9,7 +9,6 @@ use std::{collections::BTreeMap, time::Duration};
 use chat::{
     AccountId, Body, SystemAction, TokenHash,
     email::{Delivery, MailId, MailStep},
-    limits::LEVEL_16,
     push::due::IndexRange,
 };
 
@@ -145,8 +144,7 @@ impl Mailer {
         let is_due = matches!(response, Response::Final(_))
             || (reason.is_some() && attempts.is_power_of_two());
         let is_new = node.state.mail_failure(key, node.now().wall_us) != reason.as_deref();
-        (is_due && is_new && node.status.level >= LEVEL_16)
-            .then(|| SystemAction::MailFailure(key, reason).into())
+        (is_due && is_new).then(|| SystemAction::MailFailure(key, reason).into())
     }
 
     fn send_queued(&self, node: &Node<'_>, id: MailId) -> Effect<Self> {

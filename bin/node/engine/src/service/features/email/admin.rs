@@ -12,7 +12,7 @@ use tokio::time::timeout_at;
 use super::parse_address;
 use crate::service::{
     Caller, Kind, NewInvite, RequestContext, Service, ServiceError,
-    batch::{derived_request_id, legacy_request_id},
+    batch::derived_request_id,
     context::{command_of, unexpected_result},
     features::users::lookup_username,
 };
@@ -188,7 +188,7 @@ impl RequestContext {
         }
         let pending = (0..).zip(actions).map(|(number, action)| {
             let action = Action::Email(action?);
-            let id = self.recipient_id(caller, request, number, &action);
+            let id = derived_request_id(request, number);
             Ok::<_, ServiceError>(self.submit(&command_of(caller, id, action)))
         });
         let pending: Vec<_> = pending.collect();
@@ -205,24 +205,6 @@ impl RequestContext {
             Some(error) if !is_partial => Err(error.clone()),
             Some(_) | None => Ok(results),
         }
-    }
-
-    /// The request id for the nth recipient. A retry keeps the id of its first attempt, also across the upgrade.
-    fn recipient_id(
-        &self,
-        caller: Caller,
-        request: RequestId,
-        number: u8,
-        action: &Action,
-    ) -> RequestId {
-        let (old, new) =
-            (legacy_request_id(request, number), derived_request_id(request, number.into()));
-        let has_level = self.has_batches();
-        let is_new = self.read_untracked(|state| {
-            state.remembers(caller.account, new)
-                || (has_level && !state.remembers_action(caller.account, old, action))
-        });
-        if is_new { new } else { old }
     }
 
     /// Returns the address and the progress of an invite that was mailed. The caller must have listed the invite.

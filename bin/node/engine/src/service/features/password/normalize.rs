@@ -14,12 +14,8 @@ pub(super) const FORMS_MAX: usize = 6;
 
 const LINE_ENDS: [&str; 3] = ["\n", "\r\n", "\r"];
 
-/// A validated new password.
-pub(crate) struct NewPassword {
-    pub(super) raw: String,
-    /// The form that is hashed.
-    pub(super) normalized: String,
-}
+/// A validated new password, in the form that is hashed.
+pub(crate) struct NewPassword(pub(super) String);
 
 impl NewPassword {
     /// Normalizes and validates a password.
@@ -38,7 +34,7 @@ impl NewPassword {
             });
         }
         limits::password(&normalized)?;
-        Ok(Self { raw, normalized })
+        Ok(Self(normalized))
     }
 }
 
@@ -72,7 +68,7 @@ mod tests {
     use super::*;
 
     fn normalize(raw: &str) -> Result<String, ServiceError> {
-        Ok(NewPassword::new(raw.to_owned())?.normalized)
+        Ok(NewPassword::new(raw.to_owned())?.0)
     }
 
     #[test]

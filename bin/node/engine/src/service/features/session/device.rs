@@ -19,10 +19,9 @@ impl RequestContext {
         self
     }
 
-    /// Builds the command for a sign-in. It names the device once every node supports that.
+    /// Builds the command for a sign-in. Below the floor it names no device, which level 1 could not store.
     pub(crate) fn sign_in_command(&self, request: RequestId, sign_in: SignIn) -> Command {
-        let has_level = self.service.level() >= limits::LEVEL_9;
-        let body = match (self.device.as_deref().filter(|_| has_level), sign_in) {
+        let body = match (self.device.as_deref().filter(|_| self.service.has_floor()), sign_in) {
             (Some(device), sign_in) => {
                 Body::DeviceSignIn(DeviceSignIn { sign_in, device: device.to_owned() })
             }

@@ -9,7 +9,7 @@ use std::{
     time::Instant,
 };
 
-use chat::{Rejection, RequestId, Role, limits::LEVEL_12, sso::SsoSignup};
+use chat::{Rejection, RequestId, Role, sso::SsoSignup};
 use futures_util::{FutureExt as _, future::join_all};
 use ldap::{Directory, Entry, FAILED_BINDS_MAX, FAILED_BINDS_PERIOD, Lookup, Server};
 use machine::duties::recheck::Verdict;
@@ -189,7 +189,6 @@ impl RequestContext {
         let client = self.service.directory().ok_or_else(not_configured)?;
         let (sso, name) = (self.service.sso()?, name.trim());
         let attempt = sso.admission.admit_name(name, from)?;
-        self.service.await_level(LEVEL_12, self.deadline).await?;
         // Without a quorum, no password is tried.
         self.barrier().await?;
         let goal = self.sso_goal(purpose).await?;

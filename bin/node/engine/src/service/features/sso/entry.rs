@@ -1,10 +1,6 @@
 //! Keeps an account's display name and notification address equal to those at the provider.
 
-use chat::{
-    SystemAction, TokenHash,
-    limits::{DISPLAY_NAME_CHARS_MAX, LEVEL_18},
-    sso::DirectoryEntry,
-};
+use chat::{SystemAction, TokenHash, limits::DISPLAY_NAME_CHARS_MAX, sso::DirectoryEntry};
 use oidc::Person;
 
 use crate::service::{Service, SystemError};
@@ -24,7 +20,7 @@ impl Service {
             address: address
                 .and_then(|it| self.seal_address(&smtp::Address::parse_known(it)?).ok()),
         };
-        if self.level() < LEVEL_18 || !self.inner.fold.state().is_entry_worth_recording(&entry) {
+        if !self.has_floor() || !self.inner.fold.state().is_entry_worth_recording(&entry) {
             return;
         }
         let service = self.clone();

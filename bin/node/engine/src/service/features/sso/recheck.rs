@@ -6,7 +6,7 @@ use std::{sync::PoisonError, time::Duration};
 
 use chat::{
     AccountId, Role, State, SystemAction, TokenHash,
-    limits::{LEVEL_15, LEVEL_19},
+    limits::LEVEL_19,
     sealed::Sealed,
     sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
@@ -37,7 +37,7 @@ pub struct RecheckStatus {
 
 impl Service {
     pub(super) fn stores_refresh_tokens(&self) -> bool {
-        self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.level() >= LEVEL_15
+        self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.has_floor()
     }
 
     /// The hash that binds a token. It covers the client id too, because a provider refuses another client's tokens.
