@@ -24,10 +24,6 @@ mod scrub;
 mod disk;
 mod format;
 
-/// The former name of [`Corruption`].
-pub use archive::Corruption as Rot;
-/// The former name of [`RetainFilter`].
-pub use archive::RetainFilter as Sieve;
 pub use archive::{
     Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction, Corruption,
     IndexSet, RetainFilter, RottenPart, Snapshot, Staging, UnlistedCheckpoint,

@@ -31,7 +31,7 @@ use benches::{
     report_target,
 };
 use browser::Browser;
-use chat::{RequestId, limits::LEVEL_14};
+use chat::RequestId;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use harness::cluster::Cluster;
 use holdfast_client::Client;
@@ -80,8 +80,6 @@ struct Company {
     endpoint: Endpoint,
     /// Whether the browsers opt in to coalesced events.
     coalesce: bool,
-    /// Whether the nodes, and so their page, are older than 0.4.0.
-    is_old_page: bool,
     /// Whether the browsers reload what they show after a reconnect.
     reload: bool,
     /// The number of idle HTTP connections for which the generator has file descriptors.
@@ -203,7 +201,7 @@ impl Office {
         }
         let actions = if args.keywords { staff::keywords_and_schedules } else { |_, _| Vec::new() };
         staff.install(&mut cluster, actions).await?;
-        let level = cluster.converged(&owner).await.level;
+        cluster.converged(&owner).await;
         if args.guests {
             let me = cluster.http().get(format!("{}/v1/me", cluster.url(1)));
             let me = me.bearer_auth(staff::token(9)).send().await?.text().await?;
@@ -214,7 +212,6 @@ impl Office {
             plan,
             endpoint: Endpoint::of(&cluster)?,
             coalesce: !args.no_coalesce,
-            is_old_page: level < Some(LEVEL_14),
             reload: args.reload,
             http_connections_kept,
             random: Mutex::default(),

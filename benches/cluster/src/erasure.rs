@@ -42,7 +42,7 @@ async fn share_left(build: &Build, messages: usize, bytes: usize, nth: usize) ->
     let cluster = Cluster::start(build.programs, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await?;
-    owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await?;
+    owner.change_team_settings(serde_json::json!({"erase_within": ERASE_WITHIN.as_secs()})).await?;
     let ids: Vec<u64> = stream::iter(0..messages)
         .map(|_| send(&owner, bytes))
         .buffer_unordered(IN_FLIGHT)

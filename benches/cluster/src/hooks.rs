@@ -74,7 +74,7 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
 /// Registers one member of `#general` on each node.
 async fn people(cluster: &Cluster, owner: &Client) -> Result<Vec<Client>> {
     owner.create_channel("general", false, None).await?;
-    owner.set_settings(Some(holdfast_client::Registration::Open), None).await?;
+    owner.change_team_settings(serde_json::json!({"registration": "open"})).await?;
     let person = async |id| {
         let client = cluster.client(&[id]);
         client.register(&format!("person-{id}"), PASSWORD, None).await?;

@@ -159,7 +159,7 @@ async fn channel_messages(owner: &Client) -> Result<BTreeMap<String, u64>> {
     loop {
         let page = owner.channels(None, after.as_deref(), Some(200)).await?;
         for channel in page.items.into_iter().filter(|channel| channel.name != CHANNEL) {
-            let count = channel.more.get("last_seq").and_then(Value::as_u64);
+            let count = Some(channel.last_seq);
             counts.extend(count.filter(|count| *count > 0).map(|count| (channel.name, count)));
         }
         after = page.next;

@@ -37,7 +37,10 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
         large_node::stop(cluster).await?;
         synthetic_log::write_years(&large_node::data_dir(cluster), messages)?;
         large_node::start(cluster).await?;
-        set_up_channel(cluster).await.set_settings(None, Some(5)).await?;
+        set_up_channel(cluster)
+            .await
+            .change_team_settings(serde_json::json!({"erase_within": 5}))
+            .await?;
         replace_checkpoints(cluster).await.map(drop)
     };
     let name = format!("large-team-{messages}");

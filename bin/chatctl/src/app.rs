@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::{
-    Client, ClientError, ENDPOINTS_MAX, Endpoint, LoginResponse, Message, Options, PAGE_ITEMS_MAX,
-    Page, Target,
+    Client, ClientError, ENDPOINTS_MAX, Endpoint, LoginResponse, Options, PAGE_ITEMS_MAX, Page,
+    Target,
     args::Global,
     config::Config,
     discovery::Discovered,
@@ -44,7 +44,7 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(global: &Global, mut output: Output) -> Result<Self, ClientError> {
+    pub(crate) fn new(global: &Global, output: Output) -> Result<Self, ClientError> {
         let config = Config::load(global)?;
         let api_token = api_token()?;
         let uses_api_token = api_token.is_some();
@@ -63,8 +63,6 @@ impl App {
         if global.timeout <= FAIL_FAST_TIMEOUT {
             client.enable_fail_fast();
         }
-        output.guests = client.guest_authors();
-        output.hidden = client.hidden_messages();
         client.saw(session.as_ref().map_or(0, |session| session.index));
         let (user, nodes) = session.map(|session| (session.user, session.endpoints)).unzip();
         let nodes = nodes.unwrap_or_default();
@@ -98,8 +96,8 @@ impl App {
     /// The name that nodes give a conversation now. It differs for the former name of a person.
     pub(crate) async fn current_label(&self, target: &Target) -> Result<String, ClientError> {
         let Target::User(name) = target else { return Ok(target.to_string()) };
-        let found = self.client()?.people(Some(name), None, 1).await?.items.pop();
-        Ok(found.map_or_else(|| target.to_string(), |it| format!("@{}", it.user.name)))
+        let found = self.client()?.filter_people(&[("match", name)], None, 1).await?.items.pop();
+        Ok(found.map_or_else(|| target.to_string(), |it| format!("@{}", it.name)))
     }
 
     /// The name of the user who is logged in. Fails with an API token.
@@ -179,22 +177,6 @@ impl App {
         let next = visible_line(&after.unwrap_or_default());
         self.output.note(&format!("more results: continue with --after {next}"));
         Ok(())
-    }
-
-    /// Like [`list`](Self::list), for items that are or extend a message.
-    pub(crate) async fn list_messages<T: Serialize>(
-        &self,
-        pagination: Pagination,
-        fetch: impl AsyncFn(Option<&str>, u64) -> Result<Page<T>, ClientError>,
-        message: impl Fn(&T) -> &Message,
-        text: impl Fn(&T) -> String,
-    ) -> Result<(), ClientError> {
-        let fetch = async |after: Option<&str>, limit| {
-            let Page { items, next } = fetch(after, limit).await?;
-            let items = items.into_iter().map(|item| self.output.marked(item, &message)).collect();
-            Ok(Page { items, next })
-        };
-        self.list(pagination, fetch, |marked| text(&marked.item)).await
     }
 
     /// The command line that logs in with this profile.

@@ -164,7 +164,7 @@ pub(crate) fn xdg(variable: &str, under_home: &str) -> Option<PathBuf> {
 
 fn read(path: &Path, must_exist: bool) -> Result<Raw, ClientError> {
     let text = match std::fs::read(path) {
-        Ok(bytes) => normalize::utf8(bytes).map_err(|wrong| {
+        Ok(bytes) => words::decode(&bytes).map_err(|wrong| {
             ClientError::usage(format!("configuration {}: {wrong}", path.display()))
         })?,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound && !must_exist => {
@@ -288,8 +288,9 @@ mod tests {
         let error = read(quotes.as_bytes()).unwrap_err();
         assert!(error.to_string().contains("line 2"), "{error}");
         assert!(error.hint().unwrap().contains("character 6 is \u{201c}"), "{error:?}");
-        let utf16: Vec<u8> = "\u{feff}ca = 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert!(read(&utf16).unwrap_err().to_string().contains("UTF-16"));
+        let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(read(&utf16).unwrap().endpoints.unwrap(), listed);
+        assert!(read(b"# \xe4").unwrap_err().to_string().contains("not UTF-8"));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! The `chatctl` command-line client.
 //!
-//! The client library is the crate [`holdfast_client`], which new programs should depend on directly. It is
-//! re-exported here, so that paths such as `chatctl::Client` keep working.
+//! The client library is the crate [`holdfast_client`].
 
 mod app;
 mod args;
@@ -10,7 +9,6 @@ mod command;
 mod config;
 mod confirm;
 mod discovery;
-mod fields;
 mod output;
 mod outside;
 mod partial_file;
@@ -22,7 +20,11 @@ mod session;
 mod sink;
 mod wrap;
 
-pub use holdfast_client::*;
+#[cfg_attr(
+    not(test),
+    expect(clippy::wildcard_imports, reason = "the commands use nearly all of it")
+)]
+use holdfast_client::*;
 pub use run::main;
 
 /// The argument parser, with which a test checks the manual.

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 pub(crate) use self::units::{format_retention, format_seconds, format_size};
 use crate::{
-    Attachment, ClientError, GuestAuthors, HiddenMessages, Message, Secret,
+    Attachment, ClientError, Message, Secret,
     args::{Format, Global, when},
 };
 
@@ -23,19 +23,6 @@ pub(crate) struct Output {
     colors: bool,
     quiet: bool,
     zone: TimeZone,
-    pub(crate) guests: GuestAuthors,
-    pub(crate) hidden: HiddenMessages,
-}
-
-/// A message, or an item that extends one, with the marks that [`Message`] has no fields for.
-#[derive(Serialize)]
-pub(crate) struct Marked<T> {
-    #[serde(flatten)]
-    pub(crate) item: T,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    guest: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    hidden: bool,
 }
 
 impl Output {
@@ -46,8 +33,6 @@ impl Output {
             colors: !global.no_color && !no_color_env && io::stdout().is_terminal(),
             quiet: global.quiet,
             zone: when::zone(),
-            guests: GuestAuthors::default(),
-            hidden: HiddenMessages::default(),
         }
     }
 
@@ -133,22 +118,17 @@ impl Output {
     /// Prints a message. Continuation lines are indented, so that they cannot spoof another message.
     pub(crate) fn message(&self, message: &Message) -> Result<(), ClientError> {
         let text = if self.is_json() { String::new() } else { self.message_text(message) };
-        self.item(&self.marked(message, |it| it), &text)
-    }
-
-    pub(crate) fn marked<T>(&self, item: T, message: impl Fn(&T) -> &Message) -> Marked<T> {
-        let message = message(&item);
-        Marked { guest: self.guests.wrote(message), hidden: self.hidden.contains(message), item }
+        self.item(message, &text)
     }
 
     /// The placeholder for the text of a deleted message.
     pub(crate) fn tombstone(&self, message: &Message) -> &'static str {
-        if self.hidden.contains(message) { "(hidden for you)" } else { "(deleted)" }
+        if message.hidden { "(hidden for you)" } else { "(deleted)" }
     }
 
     /// Escapes the name of a message's author, and marks a bot or a guest.
     pub(crate) fn author(&self, message: &Message) -> String {
-        account_name(&message.author, message.bot) + guest_mark(self.guests.wrote(message))
+        account_name(&message.author, message.bot) + guest_mark(message.guest)
     }
 
     /// The author in bold. One imported bot may have relayed the words of several people, so it names the sender too.
@@ -400,12 +380,8 @@ fn is_hidden(c: char) -> bool {
 
 /// Quotes an argument for the shell.
 pub(crate) fn shell_quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+    // No argument has a NUL, which is the only character that cannot be quoted.
+    shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
 #[cfg(test)]
@@ -550,8 +526,6 @@ mod tests {
             (format!(r#","author":"bob",{time}"#), "#general bob (deleted)", r#""author":"bob""#),
             // A message of a deleted account.
             (format!(",{time}"), "#general (deleted)", time),
-            // A deleted message as a 0.1.0 node returns it.
-            (String::new(), "7 #general (deleted)", r#""seq":1,"deleted":true"#),
         ] {
             let message: Message = serde_json::from_str(&format!("{{{place}{fields}}}")).unwrap();
             let text = output.message_text(&message);

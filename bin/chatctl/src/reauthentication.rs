@@ -20,12 +20,7 @@ pub(crate) enum CurrentPassword {
 impl CurrentPassword {
     /// Queries a node. Fails if the account has no password and the session is not confirmed.
     pub(crate) async fn query(app: &App) -> Result<Self, ClientError> {
-        match app.client()?.security().await {
-            Ok(security) => Self::of(app, &security),
-            // An older node knows only passwords.
-            Err(ClientError::Refused { status: 404, .. }) => Ok(Self::Required),
-            Err(error) => Err(error),
-        }
+        Self::of(app, &app.client()?.security().await?)
     }
 
     /// Like [`query`](Self::query), for a response that the caller already has.

@@ -49,7 +49,7 @@ impl Browser {
         // As in `known_index.js`.
         let is_channel = path.strip_prefix("/v1/channels/").is_some_and(|rest| !rest.contains('/'));
         let is_followed = is_channel || path.starts_with("/v1/conversations");
-        let min_index = self.page().cursor.filter(|_| is_followed && !self.company.is_old_page);
+        let min_index = self.page().cursor.filter(|_| is_followed);
         let call = Call { method, path, key, min_index, body: body.into() };
         let deadline = Instant::now() + PATIENCE;
         for tries in 1.. {

@@ -166,9 +166,9 @@ impl Browser {
             json!({"type": "idle", "idle": page.is_idle}),
         ];
         let unacknowledged = page.outbox.values().cloned();
-        let quiet = (!self.company.is_old_page).then(|| json!({"type": "quiet", "quiet": true}));
+        let quiet = json!({"type": "quiet", "quiet": true});
         page.outgoing =
-            settings.iter().chain(&quiet).map(Value::to_string).chain(unacknowledged).collect();
+            settings.iter().chain([&quiet]).map(Value::to_string).chain(unacknowledged).collect();
         drop(page);
         self.has_outgoing.notify_one();
         self.company.tally().connected += 1;
@@ -397,10 +397,7 @@ impl Browser {
 
     async fn mark(&self, channel: usize, upto: usize) -> Option<String> {
         let path = format!("{}/read", path(channel));
-        let mut body = json!({"upto": upto});
-        if !self.company.is_old_page {
-            body["as_of"] = self.page().cursor?.to_string().into();
-        }
+        let body = json!({"upto": upto, "as_of": self.page().cursor?.to_string()});
         self.call(Method::POST, &path, body.to_string()).await
     }
 
@@ -464,8 +461,6 @@ impl Browser {
             if is_resync || browser.company.reload {
                 let list = browser.get("/v1/conversations?limit=200");
                 tokio::join!(list, browser.get(&channel), browser.get(&messages));
-            } else if browser.company.is_old_page {
-                browser.get(&channel).await;
             }
             if is_resync {
                 let me = browser.get("/v1/me");

@@ -50,7 +50,7 @@ pub(super) async fn run(build: &Build, gb: u64) -> Result<()> {
     let cluster = Cluster::start(build.programs, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await?;
-    owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await?;
+    owner.change_team_settings(serde_json::json!({"erase_within": ERASE_WITHIN.as_secs()})).await?;
     // One account may use a quarter of the limit.
     owner.change_file_quota(json!({"all_bytes": (gb << 32).max(1 << 30)})).await?;
     let mut store = Store { cluster, owner, bytes: 0, short: Vec::new(), with_file: Vec::new() };

@@ -2,12 +2,17 @@
 //!
 //! Usage: `HOLDFAST_TOKEN=... word_count CURSOR_FILE URL...`
 
-use std::{env, error::Error, fs, time::Duration};
+use std::{
+    env,
+    error::Error,
+    fs,
+    io::{Write as _, stderr},
+    time::Duration,
+};
 
 use holdfast_client::{Client, ClientError::Refused, EventKind, Options};
 
 #[tokio::main(flavor = "current_thread")]
-#[expect(clippy::print_stderr, reason = "the bot's log")]
 pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     let file = env::args().nth(1).ok_or("usage: word_count CURSOR_FILE URL...")?;
     let nodes = env::args().skip(2).map(|url| url.parse()).collect::<Result<_, _>>()?;
@@ -24,7 +29,7 @@ pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
             // The request id comes from the message, so a repeated reply has no effect.
             let reply = message.reply(format!("Words: {}", text.split_whitespace().count()))?;
             while let Err(error) = client.send(&reply).await {
-                eprintln!("message {}: {}", message.id, error.code());
+                writeln!(stderr(), "message {}: {}", message.id, error.code())?;
                 let status = if let Refused { status, .. } = error { status } else { 503 };
                 match status {
                     401 => return Err(error.into()),

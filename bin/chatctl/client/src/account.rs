@@ -8,6 +8,7 @@ use crate::{Client, ClientError, client::call::IdempotencyKey};
 
 /// The current user's account.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Me {
     /// The name.
     pub name: String,
@@ -16,6 +17,9 @@ pub struct Me {
     /// Unread messages.
     #[serde(default)]
     pub unread: u64,
+    /// The end of a guest's access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,

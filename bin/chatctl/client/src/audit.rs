@@ -7,6 +7,7 @@ use crate::{Client, ClientError, Page, decimal};
 
 /// An audit log entry.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Audited {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]

@@ -24,32 +24,15 @@ pub struct BackupVerdict {
 }
 
 impl Client {
-    /// Starts a backup download, failing over to other nodes.
-    pub async fn backup(&self) -> Result<Download, ClientError> {
-        self.backup_of(&[]).await
-    }
-
-    /// Starts a backup download without attachments. Restored messages show them as unavailable.
-    pub async fn backup_without_files(&self) -> Result<Download, ClientError> {
-        self.backup_of(&[("files", "false".to_owned())]).await
-    }
-
-    /// Starts a backup download that is followed by a [`BackupVerdict`] in JSON, unless the node is older than 0.6.0.
-    /// [`BackupVerifier::push_to_end`] separates the two. The other downloads break off if the backup fails its check.
+    /// Starts a backup download that is followed by a [`BackupVerdict`] in JSON, failing over to other nodes.
+    /// [`BackupVerifier::push_to_end`] separates the two. Without files, restored messages show them as unavailable.
     pub async fn backup_with_verdict(&self, with_files: bool) -> Result<Download, ClientError> {
         let mut query = vec![("verdict", "true".to_owned())];
         query.extend((!with_files).then(|| ("files", "false".to_owned())));
-        match self.backup_of(&query).await {
-            Err(ClientError::Refused { status: 400, .. }) => self.backup_of(&query[1..]).await,
-            download => download,
-        }
-    }
-
-    async fn backup_of(&self, query: &[(&'static str, String)]) -> Result<Download, ClientError> {
         let call = Call {
             method: Method::GET,
             path: vec!["admin", "backup"],
-            query: query.to_vec(),
+            query,
             body: None,
             key: IdempotencyKey::Read,
             anonymous: false,

@@ -30,6 +30,9 @@ pub struct Bot {
     /// The methods of Slack's Web API that it has called and that Holdfast lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown_methods: Vec<String>,
+    /// The reason why it does not work.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<crate::Problem>,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,

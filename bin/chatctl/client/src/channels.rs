@@ -5,12 +5,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Client, ClientError, Page, PendingAction, Person, User, client::call::IdempotencyKey,
+    Client, ClientError, Page, PendingAction, User, client::call::IdempotencyKey,
     pagination::page_query,
 };
 
 /// A channel.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Channel {
     /// The name, without `#`.
     pub name: String,
@@ -20,6 +21,33 @@ pub struct Channel {
     /// The topic.
     #[serde(default)]
     pub topic: Option<String>,
+    /// Its id, which a renaming keeps.
+    #[serde(default)]
+    pub id: String,
+    /// The title.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
+    /// For a group DM, the other members.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub people: Vec<String>,
+    /// Whether you are a member.
+    #[serde(default)]
+    pub member: bool,
+    /// Who may post: `everyone` or `moderators`.
+    #[serde(default)]
+    pub posting: String,
+    /// Whether it is read-only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub archived: bool,
+    /// Whether a member is a guest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_guests: bool,
+    /// The retention period in seconds; `None` means forever.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<u64>,
+    /// The `seq` of the newest message.
+    #[serde(default)]
+    pub last_seq: u64,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
@@ -95,33 +123,23 @@ impl Client {
     }
 
     /// Deletes a channel with its messages and files. This is permanent once the undo period has ended.
-    pub async fn delete_channel(&self, channel: &str) -> Result<(), ClientError> {
-        self.write(Method::DELETE, vec!["channels", channel], None, IdempotencyKey::Fresh).await?;
-        Ok(())
+    ///
+    /// With `id`, it fails with `channel_differs` if the name now belongs to another channel.
+    pub async fn delete_channel(&self, channel: &str, id: Option<&str>) -> Result<(), ClientError> {
+        let body = id.map(|id| json!({"id": id}));
+        self.write(Method::DELETE, vec!["channels", channel], body, IdempotencyKey::Fresh)
+            .await
+            .map(drop)
     }
 
-    /// Makes a public channel private, permanently. Idempotent.
-    pub async fn make_channel_private(&self, channel: &str) -> Result<Channel, ClientError> {
-        self.write(Method::POST, vec!["channels", channel, "private"], None, IdempotencyKey::Fresh)
-            .await?
-            .json()
-    }
-
-    /// As [`Client::delete_channel`], but fails with `channel_differs` if the name now belongs to another channel.
-    /// Nodes before 0.8.0 do not check that.
-    pub async fn delete_shown_channel(&self, channel: &Channel) -> Result<(), ClientError> {
-        let (path, body) = (vec!["channels", &channel.name], json!({"id": channel.more.get("id")}));
-        self.write(Method::DELETE, path, Some(body), IdempotencyKey::Fresh).await.map(drop)
-    }
-
-    /// As [`Client::make_channel_private`], with the check of [`Client::delete_shown_channel`].
-    pub async fn make_shown_channel_private(
+    /// Makes a public channel private, permanently. Idempotent. `id` is checked as by [`Client::delete_channel`].
+    pub async fn make_channel_private(
         &self,
-        channel: &Channel,
+        channel: &str,
+        id: Option<&str>,
     ) -> Result<Channel, ClientError> {
-        let (path, body) =
-            (vec!["channels", &channel.name, "private"], json!({"id": channel.more.get("id")}));
-        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()
+        let (path, body) = (vec!["channels", channel, "private"], id.map(|id| json!({"id": id})));
+        self.write(Method::POST, path, body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Joins a channel. Idempotent.
@@ -164,7 +182,7 @@ impl Client {
         &self,
         channel: &str,
         after: Option<&str>,
-    ) -> Result<Page<Person>, ClientError> {
+    ) -> Result<Page<User>, ClientError> {
         self.get(vec!["channels", channel, "members"], page_query(None, after, None)).await
     }
 

@@ -19,7 +19,7 @@ use std::{
     hash::{BuildHasher, RandomState},
     path::PathBuf,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, Mutex, PoisonError,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -40,7 +40,7 @@ pub use self::{
     download::Download,
     endpoint::{ENDPOINTS_MAX, Endpoint},
 };
-use crate::{ClientError, GuestAuthors, HiddenMessages};
+use crate::ClientError;
 
 const USER_AGENT: &str = concat!("holdfast-client/", env!("CARGO_PKG_VERSION"));
 /// The longest time for DNS, TCP and TLS. An attempt ends much earlier if another node responds (`overdue`).
@@ -112,8 +112,6 @@ pub(crate) struct Inner {
     read: Consistency,
     /// Fail as soon as a node reports an outage that lasts until an operator starts another node.
     fail_fast: AtomicBool,
-    pub(crate) guest_authors: OnceLock<GuestAuthors>,
-    pub(crate) hidden_messages: OnceLock<HiddenMessages>,
 }
 
 impl Inner {
@@ -194,8 +192,6 @@ impl Client {
             timeout: options.timeout,
             read: options.read,
             fail_fast: AtomicBool::new(false),
-            guest_authors: OnceLock::new(),
-            hidden_messages: OnceLock::new(),
         };
         Ok(Self { inner: Arc::new(inner) })
     }
@@ -286,8 +282,6 @@ impl Client {
             timeout: self.inner.timeout,
             read: self.inner.read,
             fail_fast: AtomicBool::new(self.inner.fails_fast()),
-            guest_authors: self.inner.guest_authors.clone(),
-            hidden_messages: self.inner.hidden_messages.clone(),
         };
         Self { inner: Arc::new(inner) }
     }

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
-    Client, ClientError, Message, Page, client::call::IdempotencyKey, fields::ConversationFields,
-    pagination::page_query,
+    Client, ClientError, Message, Page, client::call::IdempotencyKey, pagination::page_query,
 };
 
 /// A message's recipient: a user or a channel.
@@ -75,6 +74,7 @@ pub fn parse_name(name: &str) -> Result<String, ClientError> {
 
 /// A conversation in the inbox.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Conversation {
     /// `#channel` or `@user`.
     pub conversation: String,
@@ -90,17 +90,18 @@ pub struct Conversation {
     /// The `seq` up to which it was read.
     #[serde(default)]
     pub read_upto: u64,
-    /// Additional fields, such as its id and the participants of a group DM.
+    /// Its id, which a renaming keeps.
+    #[serde(default)]
+    pub id: String,
+    /// For a group DM, the other members.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub people: Vec<String>,
+    /// Whether you have closed this DM since its last message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed: bool,
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
-}
-
-impl Conversation {
-    /// Whether the user has closed this DM since its last message.
-    #[must_use]
-    pub fn is_closed(&self) -> bool {
-        ConversationFields::from(&self.more).closed
-    }
 }
 
 impl Client {

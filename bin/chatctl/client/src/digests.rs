@@ -6,6 +6,7 @@ use crate::{Client, ClientError};
 
 /// The state of one node at one index.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct StateHash {
     /// The index.
     pub index: u64,
@@ -40,17 +41,6 @@ impl Client {
         }
         let check: PolicyCheck = self.get(vec!["admin", "cluster", "policy"], Vec::new()).await?;
         Ok(check.violations)
-    }
-
-    /// Returns the reasons why the previous release could not start from the present state, each with its fix.
-    pub async fn rollback_obstacles(&self) -> Result<Vec<String>, ClientError> {
-        #[derive(Deserialize)]
-        struct RollbackCheck {
-            obstacles: Vec<String>,
-        }
-        let check: RollbackCheck =
-            self.get(vec!["admin", "cluster", "rollback"], Vec::new()).await?;
-        Ok(check.obstacles)
     }
 
     /// Returns a digest of the responding node's message bodies and files, from after the log index `after` up to

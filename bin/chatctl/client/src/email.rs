@@ -219,7 +219,7 @@ impl Client {
         self.get(vec!["admin", "users", user, "email"], Vec::new()).await
     }
 
-    /// Returns the state of the mail queue, for owners and admins. An older node responds with status 404.
+    /// Returns the state of the mail queue, for owners and admins.
     pub async fn email_status(&self) -> Result<EmailStatus, ClientError> {
         self.get(vec!["admin", "email"], Vec::new()).await
     }

@@ -8,6 +8,7 @@ use crate::{Client, ClientError, Page, client::call::IdempotencyKey, decimal};
 
 /// A custom emoji, used as `:name:` in messages and reactions.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct TeamEmoji {
     /// The name, without colons.
     pub name: String,

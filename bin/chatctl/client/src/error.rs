@@ -172,6 +172,7 @@ impl ClientError {
 
 /// The `error` object of an error response.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct FailureBody {
     /// The stable code.
     pub code: String,

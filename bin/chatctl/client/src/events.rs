@@ -17,13 +17,15 @@ use crate::{
         socket::{Socket, SocketError},
     },
     decimal,
+    lenient::or_default,
 };
 
 /// The type of a WebSocket frame.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq)]
 #[serde(rename_all = "lowercase")]
 pub enum EventKind {
     /// The subscription is established, starting at the cursor.
+    #[default]
     Ready,
     /// A new message.
     Message,
@@ -57,7 +59,8 @@ pub enum EventKind {
 }
 
 /// One frame from a node.
-#[derive(Clone, Debug, Deserialize, PartialEq)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq)]
+#[non_exhaustive]
 pub struct Event {
     /// The frame type.
     #[serde(rename = "type")]
@@ -83,6 +86,48 @@ pub struct Event {
     /// For `failed`: whether to retry with the same id.
     #[serde(default)]
     pub retry: bool,
+    /// The affected conversation, for a frame without a message.
+    #[serde(default, deserialize_with = "or_default")]
+    pub conversation: String,
+    /// The `seq` of the affected message or thread.
+    #[serde(default, deserialize_with = "or_default")]
+    pub seq: u64,
+    /// For `reaction`: the message's id.
+    #[serde(default, deserialize_with = "or_default")]
+    pub id: String,
+    /// For `reaction`: the emoji.
+    #[serde(default, deserialize_with = "or_default")]
+    pub emoji: String,
+    /// For `reaction`: whether it was added.
+    #[serde(default, deserialize_with = "or_default")]
+    pub given: bool,
+    /// For `member`: `joined` or another change.
+    #[serde(default, deserialize_with = "or_default")]
+    pub change: String,
+    /// For `channel`: the channel.
+    #[serde(default, deserialize_with = "or_default")]
+    pub channel: Option<crate::Channel>,
+    /// A person who has changed.
+    #[serde(default, deserialize_with = "or_default")]
+    pub person: Option<crate::User>,
+    /// For `cluster`: the responding node.
+    #[serde(default, deserialize_with = "or_default")]
+    pub node: Option<u64>,
+    /// For `cluster`: the leader.
+    #[serde(default, deserialize_with = "or_default")]
+    pub leader: Option<u64>,
+    /// The key of a preference that has changed.
+    #[serde(default, deserialize_with = "or_default")]
+    pub key: String,
+    /// Its value.
+    #[serde(default, deserialize_with = "or_default")]
+    pub value: String,
+    /// Whether you follow a thread that has changed.
+    #[serde(default, deserialize_with = "or_default")]
+    pub following: Option<bool>,
+    /// The `seq` up to which you have read.
+    #[serde(default, deserialize_with = "or_default")]
+    pub read_upto: u64,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,

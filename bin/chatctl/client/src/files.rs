@@ -37,6 +37,7 @@ const FAILURES_MAX: usize = 5;
 
 /// A file attached to a message.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Attachment {
     /// The file id.
     #[serde(with = "decimal")]

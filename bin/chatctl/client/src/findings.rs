@@ -1,17 +1,17 @@
 //! The conditions that need an operator, as the nodes report them.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
-use crate::{Client, ClientError, ClusterStatus, fields::StatusFields};
+use crate::{Client, ClientError};
 
 /// A condition that needs an operator.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct NodeFinding {
-    /// The stable name of the condition, such as `node_down`. Nodes before 0.7.0 send none.
-    pub code: Option<String>,
-    /// `notice`, `warning` or `serious`. Nodes before 0.7.0 send none.
-    pub severity: Option<String>,
+    /// The stable name of the condition, such as `node_down`.
+    pub code: String,
+    /// `notice`, `warning` or `serious`.
+    pub severity: String,
     /// The name of the check, such as `damage`.
     pub check: String,
     /// Whether something is broken. Otherwise this is a warning.
@@ -24,14 +24,6 @@ pub struct NodeFinding {
     pub fix: String,
     /// The command that `fix` names, if a single one fixes it.
     pub command: Option<String>,
-}
-
-impl ClusterStatus {
-    /// The findings of all nodes. `None` if the responding node is older than 0.7.0.
-    #[must_use]
-    pub fn findings(&self) -> Option<Vec<NodeFinding>> {
-        StatusFields::from(&self.more).findings
-    }
 }
 
 impl Client {

@@ -154,20 +154,6 @@ impl Client {
     ///
     /// # Errors
     /// See [`ClientError`]. A rejection names the step's number, and earlier steps may have been applied.
-    pub async fn import_steps(
-        &self,
-        import: ImportId,
-        first: u64,
-        steps: &[Step],
-    ) -> Result<(), ClientError> {
-        let steps: Vec<_> = steps.iter().map(|step| (step.clone(), Origin::default())).collect();
-        self.import_sourced_steps(import, first, &steps).await
-    }
-
-    /// Like [`import_steps`](Self::import_steps). An origin other than the default needs feature level 14.
-    ///
-    /// # Errors
-    /// As [`import_steps`](Self::import_steps).
     pub async fn import_sourced_steps(
         &self,
         import: ImportId,
@@ -211,8 +197,7 @@ impl Client {
     }
 
     /// Sets the job titles and time zones of up to [`IMPORTED_PROFILES_MAX`](chat::import::IMPORTED_PROFILES_MAX)
-    /// unclaimed accounts during an import. Returns the time zones that are unknown, and so left out. This needs
-    /// feature level 17.
+    /// unclaimed accounts during an import. Returns the time zones that are unknown, and so left out.
     pub async fn import_profiles(
         &self,
         profiles: &[(AccountId, SetAbout)],
@@ -270,16 +255,7 @@ impl Client {
     }
 
     /// Uploads a file for an imported message. If no step attaches it, it is removed when the import resumes or ends.
-    pub async fn upload_for_import(
-        &self,
-        name: &str,
-        media_type: &str,
-        bytes: Vec<u8>,
-    ) -> Result<FileId, ClientError> {
-        self.upload_source_for_import(&bytes.into(), (name, media_type)).await
-    }
-
-    /// Like [`upload_for_import`](Self::upload_for_import), for a file of any size with its name and media type.
+    /// `about` has its name and media type.
     pub async fn upload_source_for_import(
         &self,
         source: &UploadSource,

@@ -8,6 +8,7 @@ use crate::{Client, ClientError, Page, client::call::IdempotencyKey, decimal};
 
 /// An invite link.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Invitation {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
@@ -27,7 +28,28 @@ pub struct Invitation {
     /// The channels that invited users join.
     #[serde(default)]
     pub channels: Vec<String>,
-    /// `by`; for a guest invite also `guest` and `until`; for a mailed one also `email` and `delivery`.
+    /// Its creator.
+    #[serde(default)]
+    pub by: String,
+    /// Whether it creates guests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guest: bool,
+    /// The end of those guests' access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// The address to which its link is mailed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// The progress of that mail: `waiting`, `sent` or `refused`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<String>,
+    /// The reason why the relay has not accepted that mail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivery_error: Option<String>,
+    /// The reason why nobody can join with it for now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<crate::Problem>,
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -71,18 +93,6 @@ impl Client {
     }
 
     /// Creates an invite link.
-    pub async fn make_invite(
-        &self,
-        uses: Option<u32>,
-        expires_in_s: Option<u64>,
-        channels: &[String],
-    ) -> Result<Invitation, ClientError> {
-        let channels = channels.to_vec();
-        self.create_invite(&InviteTerms { uses, expires_in_s, channels, ..InviteTerms::default() })
-            .await
-    }
-
-    /// Like [`make_invite`](Self::make_invite), and also for guests.
     pub async fn create_invite(&self, terms: &InviteTerms) -> Result<Invitation, ClientError> {
         self.write(
             Method::POST,

@@ -11,6 +11,7 @@ use crate::{Client, ClientError, LoginResponse, client::call::IdempotencyKey};
 /// The result of a login at the directory.
 #[derive(Deserialize)]
 #[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "a program has one at a time")]
 pub enum LdapLogin {
     /// The session is open, and requests carry its token.
     Session(LoginResponse),

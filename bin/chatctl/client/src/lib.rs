@@ -38,8 +38,6 @@
 //! - A subscription ([`Client::follow`]) neither repeats nor skips an event across reconnects.
 //! - Passwords and tokens are sent only over TLS or loopback.
 //! - Unknown response fields are ignored or kept in `more`, so an older client works with a newer node.
-//!
-//! `Backed`, `Check` and `Signed` are former names, kept as aliases for compatibility.
 
 #![expect(clippy::missing_errors_doc, reason = "`Client` documents the errors of all requests")]
 
@@ -56,23 +54,22 @@ mod client;
 mod cluster;
 mod conversations;
 mod decimal;
+mod deletion;
 mod digests;
 mod email;
 mod emoji;
 mod error;
 mod events;
 mod export;
-mod fields;
 mod file_quota;
 mod files;
 mod findings;
 mod group_dms;
-mod guests;
-mod hidden;
 mod hooks;
 mod import;
 mod invites;
 mod ldap;
+mod lenient;
 mod link_previews;
 mod load;
 mod messages;
@@ -96,6 +93,7 @@ mod settings;
 mod slash_commands;
 mod socket_mode;
 mod sso;
+mod status;
 mod stream;
 mod threads;
 mod tokens;
@@ -109,15 +107,10 @@ mod users;
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
-    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, guests::*, hidden::*,
-    hooks::*, import::*, invites::*, ldap::*, link_previews::*, load::*, messages::*,
-    pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*, push::*,
-    reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*, secret::*,
-    sessions::*, settings::*, slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*,
-    tokens::*, undo::*, usage::*, user_groups::*, users::*,
-};
-// Former names.
-pub use self::{
-    backup::{BackupSummary as Backed, BackupVerifier as Check},
-    sessions::LoginResponse as Signed,
+    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, hooks::*, import::*,
+    invites::*, ldap::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*,
+    pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*,
+    saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
+    slash_commands::*, socket_mode::*, sso::*, status::*, stream::*, threads::*, tokens::*,
+    undo::*, usage::*, user_groups::*, users::*,
 };

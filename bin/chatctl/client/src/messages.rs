@@ -11,6 +11,7 @@ use crate::{Attachment, Card, Client, ClientError, Target, client::call::Idempot
 
 /// A message as its reader sees it.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
+#[non_exhaustive]
 pub struct Message {
     /// Its log index: unique and increasing across the cluster.
     #[serde(deserialize_with = "decimal::deserialize")]
@@ -19,8 +20,7 @@ pub struct Message {
     pub conversation: String,
     /// Its gapless sequence number in the conversation.
     pub seq: u64,
-    /// The author's username, or `deleted user`. Empty if both the account and the message are deleted. 0.1.0 nodes
-    /// omit it for deleted messages.
+    /// The author's username, or `deleted user`. Empty if both the account and the message are deleted.
     #[serde(default)]
     pub author: String,
     /// The author's display name, if set.
@@ -29,10 +29,13 @@ pub struct Message {
     /// Whether the author is a bot.
     #[serde(default)]
     pub bot: bool,
+    /// Whether the author is a guest.
+    #[serde(default)]
+    pub guest: bool,
     /// Whether it was imported from another chat service.
     #[serde(default)]
     pub imported: bool,
-    /// The timestamp, in RFC 3339 with microseconds. 0.1.0 nodes omit it for deleted messages.
+    /// The timestamp, in RFC 3339 with microseconds.
     #[serde(default)]
     pub time: String,
     /// The message body; `None` if deleted.
@@ -44,9 +47,12 @@ pub struct Message {
     /// Whether the text was changed after it was sent.
     #[serde(default)]
     pub edited: bool,
-    /// Whether it was deleted, or hidden for the reader. [`HiddenMessages`](crate::HiddenMessages) tells them apart.
+    /// Whether it was deleted, or hidden for the reader.
     #[serde(default)]
     pub deleted: bool,
+    /// Whether it is only hidden for the reader, so that others can still read it.
+    #[serde(default)]
+    pub hidden: bool,
     /// The message it replies to.
     #[serde(default, deserialize_with = "decimal::option::deserialize")]
     pub reply_to: Option<u64>,
@@ -68,6 +74,9 @@ pub struct Message {
     /// The time of the last reply.
     #[serde(default)]
     pub last_reply: Option<String>,
+    /// The `seq` of the last reply.
+    #[serde(default)]
+    pub last_reply_seq: Option<u64>,
     /// Whether it is a reply that appears only in its thread.
     #[serde(default)]
     pub thread_only: bool,
@@ -100,11 +109,14 @@ impl Serialize for Message {
         out.serialize_field("id", &self.id.to_string())?;
         out.serialize_field("conversation", &self.conversation)?;
         out.serialize_field("seq", &self.seq)?;
-        if self.bot {
-            out.serialize_field("bot", &true)?;
-        }
-        if self.imported {
-            out.serialize_field("imported", &true)?;
+        let marks = [
+            ("bot", self.bot),
+            ("guest", self.guest),
+            ("imported", self.imported),
+            ("hidden", self.hidden),
+        ];
+        for (key, _) in marks.into_iter().filter(|(_, is_set)| *is_set) {
+            out.serialize_field(key, &true)?;
         }
         if self.deleted {
             for (key, value) in [("author", &self.author), ("time", &self.time)] {
@@ -164,6 +176,9 @@ impl Message {
         if let Some(time) = &self.last_reply {
             out.serialize_field("last_reply", time)?;
         }
+        if let Some(seq) = self.last_reply_seq {
+            out.serialize_field("last_reply_seq", &seq)?;
+        }
         if let Some(thread) = self.thread {
             out.serialize_field("thread", &thread)?;
         }
@@ -208,6 +223,7 @@ pub struct HistoryQuery {
 
 /// A page of a conversation, in ascending `seq` order.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct History {
     /// The messages.
     pub items: Vec<Message>,
@@ -246,7 +262,6 @@ impl Client {
         if let Some(id) = message.after_request {
             body.insert("after_request".to_owned(), id.to_string().into());
         }
-        // Older nodes reject these fields.
         if thread_only {
             body.insert("thread_only".to_owned(), true.into());
         }

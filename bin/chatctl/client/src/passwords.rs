@@ -8,6 +8,7 @@ use crate::{Client, ClientError, LoginResponse, client::call::IdempotencyKey};
 
 /// A single-use password reset link.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct ResetLink {
     /// The URL.
     pub link: String,

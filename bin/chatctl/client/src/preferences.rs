@@ -35,24 +35,15 @@ impl Client {
         Ok(())
     }
 
-    /// Stores up to 32 preferences, all or none. A node of release 0.6.0 or older stores them one by one.
+    /// Stores up to 32 preferences, all or none.
     pub async fn set_preferences(
         &self,
         items: &BTreeMap<String, String>,
     ) -> Result<(), ClientError> {
         let body = Some(json!({"items": items}));
-        match self
-            .write(Method::PATCH, vec!["me", "preferences"], body, IdempotencyKey::Fresh)
+        self.write(Method::PATCH, vec!["me", "preferences"], body, IdempotencyKey::Fresh)
             .await
-        {
-            Err(error) if error.code() == "method_not_allowed" => {
-                for (key, value) in items {
-                    self.set_preference(key, value).await?;
-                }
-                Ok(())
-            }
-            result => result.map(drop),
-        }
+            .map(drop)
     }
 
     /// Returns the user's preferences.

@@ -109,8 +109,7 @@ impl Client {
         let round_trip = before.until(Timestamp::now()).unwrap_or_default();
         let half_round_trip = SignedDuration::try_from(round_trip).unwrap_or_default() / 2;
         let time = |name| response.headers().get(name)?.to_str().ok()?.parse::<Timestamp>().ok();
-        // Older nodes only report the time for request ids, which may have been advanced to log time.
-        let node_time = time("holdfast-host-time").or_else(|| time("holdfast-time"));
+        let node_time = time("holdfast-host-time");
         let ahead = node_time.map(|node_time| node_time.duration_since(before) - half_round_trip);
         Ok(ProbeAnswer { is_ready: response.status().is_success(), ahead })
     }

@@ -25,7 +25,16 @@ pub struct Scheduled {
     pub at: String,
     /// `pending`, `due`, `failed` or `held`.
     pub state: String,
-    /// The other fields, such as the `reason` of a failure.
+    /// The id of the message that it replies to or reminds of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The days on which a reminder repeats: `day`, `weekday` or `week`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<String>,
+    /// The reason why it has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -43,17 +52,7 @@ pub struct ScheduledReceipt {
 }
 
 impl Client {
-    /// Schedules a message, and returns the item's id. `after_request` does not apply.
-    pub async fn send_later(
-        &self,
-        outgoing: &Outgoing,
-        at: &str,
-        thread_only: bool,
-    ) -> Result<u64, ClientError> {
-        Ok(self.schedule_message(outgoing, at, thread_only).await?.id)
-    }
-
-    /// Like [`send_later`](Self::send_later), but also returns whom the message would not notify.
+    /// Schedules a message. `after_request` does not apply.
     pub async fn schedule_message(
         &self,
         outgoing: &Outgoing,

@@ -25,6 +25,7 @@ pub struct SearchQuery {
 
 /// A search result.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Found {
     /// The message.
     #[serde(flatten)]

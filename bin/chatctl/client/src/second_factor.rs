@@ -63,7 +63,7 @@ pub(crate) fn credentials(password: Option<&str>, code: Option<&str>) -> Value {
 }
 
 impl Client {
-    /// Returns the account's sign-in methods. An older node responds with status 404.
+    /// Returns the account's sign-in methods.
     pub async fn security(&self) -> Result<AccountSecurity, ClientError> {
         self.get(vec!["me", "security"], Vec::new()).await
     }

@@ -14,6 +14,7 @@ use crate::{
 
 /// The response to a registration or login. Its `Debug` output hides the token.
 #[derive(Clone, Deserialize, PartialEq)]
+#[non_exhaustive]
 pub struct LoginResponse {
     /// The logged-in user.
     pub user: User,
@@ -39,6 +40,7 @@ impl fmt::Debug for LoginResponse {
 
 /// A session of the current user.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Login {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{Client, ClientError, client::call::IdempotencyKey};
 
@@ -31,49 +31,34 @@ impl fmt::Display for Registration {
     }
 }
 
-/// The basic team settings. [`TeamSettings`] has all of them.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Settings {
-    /// The rule for registering new accounts.
-    pub registration: Registration,
-    /// Deadline in seconds for erasing a deleted message's body from all files.
-    pub erase_within: u64,
-}
-
 /// All team settings.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct TeamSettings {
-    /// The team's name, or the cluster's if the team has none. Older nodes omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub name: Option<String>,
-    /// The registration rule and the erasure deadline.
-    #[serde(flatten)]
-    pub basic: Settings,
+    /// The team's name, or the cluster's if the team has none.
+    pub name: String,
+    /// The rule for registering new accounts.
+    pub registration: Registration,
+    /// Deadline in seconds for erasing a deleted message's body from all files.
+    pub erase_within: u64,
     /// The node's warning about possibly unintended effects of the settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
     /// Message retention in seconds; `None` means forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<u64>,
-    /// The undo period in seconds; 0 if there is none. Older nodes omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub undo_within: Option<u64>,
-    /// Whether push notifications are on. Older nodes omit this and the following fields.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub push: Option<bool>,
+    /// The undo period in seconds; 0 if there is none.
+    pub undo_within: u64,
+    /// Whether push notifications are on.
+    pub push: bool,
     /// Whether push notifications include the message's text.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub push_text: Option<bool>,
+    pub push_text: bool,
     /// Whether everyone must use two-factor authentication.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub require_second_factor: Option<bool>,
+    pub require_second_factor: bool,
     /// Whether users other than owners may log in with a password.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub password_login: Option<bool>,
+    pub password_login: bool,
     /// Whether single sign-on creates accounts for people without an invite.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sso_signup: Option<bool>,
+    pub sso_signup: bool,
     /// The group at the provider that these people must be in, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sso_group: Option<String>,
@@ -83,15 +68,12 @@ pub struct TeamSettings {
     /// Whether e-mail notifications include the message's text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_text: Option<bool>,
-    /// The conversations whose links get previews: `off`, `public` or `all`. Older nodes omit this and the next field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub link_previews: Option<String>,
+    /// The conversations whose links get previews: `off`, `public` or `all`.
+    pub link_previews: String,
     /// The URL pattern for calls; empty if there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub call_url: Option<String>,
-    /// Whether web clients may keep recent messages on their devices. Older nodes omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub device_snapshots: Option<bool>,
+    pub call_url: String,
+    /// Whether web clients may keep recent messages on their devices.
+    pub device_snapshots: bool,
 }
 
 impl Client {
@@ -104,26 +86,5 @@ impl Client {
     pub async fn change_team_settings(&self, change: Value) -> Result<TeamSettings, ClientError> {
         let path = vec!["admin", "settings"];
         self.write(Method::PATCH, path, Some(change), IdempotencyKey::Fresh).await?.json()
-    }
-
-    /// Returns the basic settings.
-    pub async fn settings(&self) -> Result<Settings, ClientError> {
-        Ok(self.team_settings().await?.basic)
-    }
-
-    /// Updates the basic settings that are not `None`, and returns the result.
-    pub async fn set_settings(
-        &self,
-        registration: Option<Registration>,
-        erase_within_s: Option<u64>,
-    ) -> Result<Settings, ClientError> {
-        let mut change = json!({});
-        if let Some(registration) = registration {
-            change["registration"] = json!(registration);
-        }
-        if let Some(seconds) = erase_within_s {
-            change["erase_within"] = seconds.into();
-        }
-        Ok(self.change_team_settings(change).await?.basic)
     }
 }

@@ -99,17 +99,7 @@ impl Client {
             key: IdempotencyKey::Read,
             anonymous: true,
         };
-        let redirect: Redirect = match self.call(&call).await {
-            Err(ClientError::Refused { status: 404, .. }) => {
-                return Err(ClientError::Refused {
-                    status: 409,
-                    code: "sso_not_configured".to_owned(),
-                    message: "this node does not support single sign-on".to_owned(),
-                    hint: Some("log in with your username and password".to_owned()),
-                });
-            }
-            response => response?.json()?,
-        };
+        let redirect: Redirect = self.call(&call).await?.json()?;
         let mut token = [0; TOKEN_BYTES];
         getrandom::fill(&mut token).map_err(|error| ClientError::Io {
             action: "generating a session token".to_owned(),
@@ -136,7 +126,7 @@ impl Client {
         // The expiry is optional: a session that must still enroll cannot list sessions.
         let sessions = self.logins().await.unwrap_or_default();
         Ok(LoginResponse {
-            user: User { name, role, deleted: false },
+            user: User { name, role, ..User::default() },
             token: login.token.clone(),
             expires: sessions.into_iter().find(|it| it.current).map(|it| it.expires),
             unread: Some(unread),
@@ -164,7 +154,7 @@ impl Client {
         }
     }
 
-    /// Returns the state of the recheck, for owners and admins. An older node responds with status 404.
+    /// Returns the state of the recheck, for owners and admins.
     pub async fn recheck_status(&self) -> Result<RecheckStatus, ClientError> {
         self.get(vec!["admin", "sso"], Vec::new()).await
     }

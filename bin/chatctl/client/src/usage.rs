@@ -6,6 +6,7 @@ use crate::{Client, ClientError, Page};
 
 /// The usage and limit of one resource.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Usage {
     /// The resource.
     pub what: String,

@@ -94,8 +94,8 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
     }
 }
 
-/// Drops the `null` values of a JSON object, which stand for omitted flags. An older node rejects a key that it does
-/// not know, even if it is `null`.
+/// Drops the `null` values of a JSON object, which stand for omitted flags. A node of the previous release rejects
+/// a key that it does not know, even if it is `null`.
 fn without_nulls(object: Value) -> Map<String, Value> {
     let Value::Object(mut fields) = object else { return Map::new() };
     fields.retain(|_, value| !value.is_null());

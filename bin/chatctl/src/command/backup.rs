@@ -129,7 +129,7 @@ fn report(
     summary: &BackupSummary,
     is_verified: bool,
 ) -> Result<(), ClientError> {
-    let BackupSummary { index, time_us, entries, bytes, digest } = *summary;
+    let BackupSummary { index, time_us, entries, bytes, digest, .. } = *summary;
     let time = i64::try_from(time_us).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     let time = time.unwrap_or_default().to_string();
     let digest = hex::encode(digest);

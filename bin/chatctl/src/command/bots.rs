@@ -231,7 +231,7 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
         row,
     )?;
     for bot in bots.iter().filter(|_| !app.output.is_json()) {
-        if let Some(problem) = super::problems::describe(&bot.more) {
+        if let Some(problem) = super::problems::describe(bot.problem.as_ref(), None) {
             app.output.line(&format!("{} has stopped: {problem}", visible_line(&bot.name)))?;
         }
     }

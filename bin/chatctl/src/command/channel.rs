@@ -13,7 +13,6 @@ use crate::{
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
-    fields::ChannelFields,
     output::{account_name, format_retention, guest_mark, visible_line},
 };
 
@@ -93,7 +92,6 @@ pub(crate) enum ChannelCommand {
     Retention { name: ChannelName, time: RetentionPeriod },
     /// Make a member a channel moderator
     #[command(
-        alias = "runner",
         after_help = "Example:\n  chatctl channel moderator ops @bob\n  chatctl channel moderator ops @bob --undo"
     )]
     Moderator {
@@ -105,7 +103,6 @@ pub(crate) enum ChannelCommand {
     },
     /// Make a channel a default channel, which new users join automatically (owners and admins only)
     #[command(
-        alias = "newcomers",
         after_help = "Example:\n  chatctl channel default general\n  chatctl channel default general --undo"
     )]
     Default {
@@ -180,19 +177,18 @@ fn text(channel: &Channel) -> String {
         None | Some("") => String::new(),
         Some(topic) => format!(": {}", visible_line(topic)),
     };
-    let fields = ChannelFields::from(&channel.more);
-    let archived = if fields.archived { " (archived)" } else { "" };
-    let retention = fields.retention.map_or(String::new(), |retention| {
+    let archived = if channel.archived { " (archived)" } else { "" };
+    let retention = channel.retention.map_or(String::new(), |retention| {
         format!(" (retention {})", format_retention(Some(retention)))
     });
-    let is_announcement = fields.posting.is_some_and(|who| who == "moderators");
+    let is_announcement = channel.posting == "moderators";
     let posting = if is_announcement { " (announcements)" } else { "" };
-    let guests = if fields.has_guests { " (has guests)" } else { "" };
-    let title = fields
+    let guests = if channel.has_guests { " (has guests)" } else { "" };
+    let title = channel
         .title
         .as_deref()
         .map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
-    let name = participants(&channel.more).map_or_else(
+    let name = participants(&channel.people).map_or_else(
         || format!("#{}{title}{private}{posting}", visible_line(&channel.name)),
         |people| format!("{people} (group DM)"),
     );
@@ -265,9 +261,9 @@ async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientErro
         if !confirm_name(name, '#')? {
             return Err(ClientError::usage("the name does not match; nothing was changed"));
         }
-        client.make_shown_channel_private(&shown).await?
+        client.make_channel_private(&shown.name, Some(&shown.id)).await?
     } else {
-        client.make_channel_private(name).await?
+        client.make_channel_private(name, None).await?
     };
     app.output.done(&channel, &text(&channel))
 }
@@ -283,9 +279,9 @@ async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
         if !confirm_name(name, '#')? {
             return Err(ClientError::usage("the name does not match; nothing was deleted"));
         }
-        client.delete_shown_channel(&shown).await?;
+        client.delete_channel(&shown.name, Some(&shown.id)).await?;
     } else {
-        client.delete_channel(name).await?;
+        client.delete_channel(name, None).await?;
     }
     app.output.done(&json!({"channel": name, "deleted": true}), &format!("deleted #{name}"))?;
     note_pending(app, "delete_channel", Some(name)).await;
@@ -335,8 +331,7 @@ async fn members(app: &App, name: &str) -> Result<(), ClientError> {
     loop {
         let page = client.channel_people(name, after.as_deref()).await?;
         for person in &page.items {
-            let name =
-                account_name(&person.user.name, person.is_bot()) + guest_mark(person.is_guest());
+            let name = account_name(&person.name, person.bot) + guest_mark(person.role == "guest");
             app.output.item(person, &name)?;
         }
         after = page.next;

@@ -5,7 +5,6 @@ pub(super) mod health;
 mod level;
 pub(super) mod links;
 pub(super) mod membership;
-pub(super) mod older_nodes;
 mod secrets;
 pub(super) mod status;
 mod time;

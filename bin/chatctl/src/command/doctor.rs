@@ -18,13 +18,14 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use self::{endpoints::Members, views::NodeView};
-use super::cluster::{
-    self, health::Health, membership::is_voter, older_nodes::RENEW, status::with_fix,
-};
+use super::cluster::{self, health::Health, membership::is_voter, status::with_fix};
 use crate::{
     ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
-    fields::StatusFields, output::visible_line,
+    output::visible_line,
 };
+
+const RENEW: &str = "run `holdfast certs renew --dir /etc/holdfast` on each host, with ca.key \
+    beside node.toml, or pass the directory of `holdfast init`";
 
 /// Warn if a certificate has fewer days left.
 const EXPIRY_DAYS_WARN: i64 = 30;
@@ -115,7 +116,7 @@ async fn acme_name(app: &App, probes: &[Probe]) -> Option<String> {
     let mut expiries = probes.iter().filter_map(|probe| probe.expires.as_ref()?.as_ref().ok());
     expiries
         .find(|expires| certificate("", **expires, Timestamp::now()).verdict != Verdict::Pass)?;
-    let acme = app.client().ok()?.cluster().await.ok()?.acme()?;
+    let acme = app.client().ok()?.cluster().await.ok()?.acme?;
     acme.issued.then_some(acme.name)
 }
 
@@ -284,10 +285,8 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             let is_admin = matches!(&*role, "owner" | "admin");
             let nodes = if is_admin { views::connect(client, &views).await } else { Vec::new() };
             let mut findings = findings::collect(&state.status, &views, &nodes).await;
-            if state.status.findings().is_some() {
-                for line in &mut findings {
-                    line.help = line.code.as_deref().map(|code| cluster::help_url(client, code));
-                }
+            for line in &mut findings {
+                line.help = line.code.as_deref().map(|code| cluster::help_url(client, code));
             }
             let lines = [
                 Vec::from_iter(unchecked),
@@ -338,7 +337,7 @@ fn settings_notice(notice: String) -> CheckResult {
 fn unscheduled_backups(status: &ClusterStatus, views: &[NodeView]) -> Option<CheckResult> {
     let nodes = if views.len() < status.nodes.len() { "no node that responded" } else { "no node" };
     let mut statuses = views.iter().map(|view| &view.status).chain([status]);
-    statuses.all(|it| it.backup().is_none()).then(|| {
+    statuses.all(|it| it.backup.is_none()).then(|| {
         let detail = format!("{nodes} takes scheduled backups");
         CheckResult::new("backup", "cluster", Verdict::Warn, detail)
             .fix("set backup.dir in node.toml, unless you run `chatctl backup` regularly")
@@ -376,9 +375,9 @@ fn quorum(state: &Health) -> CheckResult {
     let status = &state.status;
     let leader = status.leader.map_or_else(String::new, |leader| format!("leader node {leader}, "));
     let detail = format!("{leader}{}", cluster::status::survives(status));
-    let fix = if !StatusFields::from(&status.more).forks.is_empty() {
+    let fix = if !status.forks.is_empty() {
         "see `history` above"
-    } else if status.problems().iter().any(|problem| problem.cause != "process") {
+    } else if status.problems.iter().any(|problem| problem.cause != "process") {
         "see `network` or `disk` above"
     } else if status.nodes.iter().any(|node| !node.reachable) {
         "see the nodes that are down above"
@@ -458,10 +457,12 @@ mod tests {
     fn versions_and_quorum_are_checked_cluster_wide() {
         let status = |versions: [&str; 2], leader: &str, reachable: bool| -> ClusterStatus {
             let text = format!(
-                r#"{{"cluster":"x","leader":{leader},"survives":[],"nodes":[
-                    {{"id":1,"role":"leader","reachable":true,"version":"{}"}},
-                    {{"id":2,"role":"follower","reachable":{reachable},"version":"{}"}}]}}"#,
-                versions[0], versions[1]
+                r#"{{"cluster":"x","leader":{leader},"serves":{},"summary":"the summary","nodes":[
+                    {{"id":1,"role":"leader","part":"voter","reachable":true,"version":"{}"}},
+                    {{"id":2,"role":"follower","part":"voter","reachable":{reachable},"version":"{}"}}]}}"#,
+                leader != "null",
+                versions[0],
+                versions[1]
             );
             serde_json::from_str(&text).unwrap()
         };
@@ -474,15 +475,16 @@ mod tests {
         assert_eq!(checked(status([own, ""], "1", false)).verdict, Verdict::Warn);
         let down = checked(status([own, own], "null", false));
         assert_eq!(down.verdict, Verdict::Fail);
-        assert!(down.detail.contains("chat is down") && down.detail.contains("node 2 is missing"));
-        assert_eq!(down.fix.unwrap(), "start node 2");
+        assert_eq!(down.detail, "the summary");
+        assert_eq!(down.fix.unwrap(), "see the status again in a moment");
     }
 
     #[test]
     fn a_running_node_that_does_not_vote_is_a_warning() {
         let fix = |part| {
             let nodes = serde_json::json!([{"id": 2, "reachable": true, "part": part}]);
-            let status = serde_json::json!({"cluster": "x", "leader": 1, "nodes": nodes});
+            let status =
+                serde_json::json!({"cluster": "x", "leader": 1, "serves": true, "nodes": nodes});
             quorum(&Health::from_status(serde_json::from_value(status).unwrap())).fix
         };
         assert!(fix("known").unwrap().contains("not every node is a voter"));

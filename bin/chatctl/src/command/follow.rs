@@ -3,13 +3,10 @@
 use std::{collections::BTreeSet, future::Future, pin::Pin};
 
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
-    Client, ClientError, Event, EventKind, HistoryQuery, Target,
-    app::App,
-    fields::{ChannelFields, ReactionFields},
-    output::visible_line,
+    Client, ClientError, Event, EventKind, HistoryQuery, Target, app::App, output::visible_line,
 };
 
 /// Access errors, each with its conversation.
@@ -94,7 +91,7 @@ async fn check_access(client: &Client, target: &Target) -> Result<(), ClientErro
     let newest = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
     client.history(target, newest).await?;
     let Target::Channel(name) = target else { return Ok(()) };
-    if ChannelFields::from(&client.channel(name).await?.more).member != Some(false) {
+    if client.channel(name).await?.member {
         return Ok(());
     }
     Err(ClientError::Refused {
@@ -137,20 +134,22 @@ fn show(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> 
 }
 
 fn reaction(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> {
-    let ReactionFields { id, conversation, emoji, given } = (&event.more).into();
-    if !wanted.is_empty() && !wanted.contains(&conversation) {
+    let Event { id, conversation, seq, emoji, given, .. } = event;
+    if !wanted.is_empty() && !wanted.contains(conversation) {
         return Ok(());
     }
     if app.output.is_json() {
-        let mut object = Value::Object(event.more.clone());
-        object["type"] = "reaction".into();
-        object["cursor"] = event.cursor.map(|cursor| cursor.to_string()).into();
-        object["user"] = event.user.clone().into();
+        let cursor = event.cursor.map(|cursor| cursor.to_string());
+        let mut object = serde_json::json!({
+            "type": "reaction", "cursor": cursor, "user": event.user, "id": id, "conversation": conversation,
+            "seq": seq, "emoji": emoji, "given": given,
+        });
+        event.more.iter().for_each(|(key, value)| object[key] = value.clone());
         return app.output.item(&object, "");
     }
     let user = visible_line(event.user.as_deref().unwrap_or_default());
-    let [id, conversation, emoji] = [id, conversation, emoji].map(|it| visible_line(&it));
-    let what = if given {
+    let [id, conversation, emoji] = [id, conversation, emoji].map(|it| visible_line(it));
+    let what = if *given {
         format!("reacted with {emoji}")
     } else {
         format!("removed the reaction {emoji}")

@@ -4,10 +4,9 @@ use std::{collections::BTreeSet, str::FromStr};
 
 use clap::Args;
 use holdfast_client::Target;
-use serde_json::{Map, Value};
 
 use super::inbox::all_conversations;
-use crate::{ClientError, app::App, args::Name, fields::ConversationFields, output::visible_line};
+use crate::{ClientError, app::App, args::Name, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct GroupArgs {
@@ -63,11 +62,10 @@ impl Recipients {
         let me = client.me().await?.name;
         let others = users.iter().map(|user| user.to_ascii_lowercase()).filter(|user| *user != me);
         let wanted: BTreeSet<_> = others.collect();
-        let has_them = |fields: &Map<String, Value>| {
-            let people = ConversationFields::from(fields).people.map(BTreeSet::from_iter);
-            people.as_ref() == Some(&wanted)
-        };
-        let group = all_conversations(client).await?.into_iter().find(|it| has_them(&it.more));
+        let all = all_conversations(client).await?;
+        let group = all
+            .into_iter()
+            .find(|it| !wanted.is_empty() && BTreeSet::from_iter(it.people.clone()) == wanted);
         group.map(|group| group.conversation.parse()).transpose()
     }
 }
@@ -82,10 +80,8 @@ pub(super) async fn open(app: &App, args: GroupArgs) -> Result<(), ClientError> 
     Ok(())
 }
 
-/// The other participants of a group DM, as `chatctl group` takes them. `fields` are those of a channel or
-/// conversation.
-pub(super) fn participants(fields: &Map<String, Value>) -> Option<String> {
-    let people = ConversationFields::from(fields).people?;
+/// The other participants of a group DM, as `chatctl group` takes them.
+pub(super) fn participants(people: &[String]) -> Option<String> {
     let people: Vec<_> = people.iter().map(|name| format!("@{}", visible_line(name))).collect();
     (!people.is_empty()).then(|| people.join(" "))
 }

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::{FILE_BYTES_DEFAULT, LEVEL_14};
+use chat::limits::FILE_BYTES_DEFAULT;
 use clap::{Args, Subcommand};
 use importer::{
     archive::{Archive, Export as _, Format},
@@ -34,10 +34,7 @@ use self::{
     survey::Survey,
 };
 use crate::{
-    ClientError, Finding, ImportState, PAGE_ITEMS_MAX,
-    app::{App, all_pages},
-    confirm::confirm_yes,
-    output::visible_line,
+    ClientError, Finding, ImportState, app::App, confirm::confirm_yes, output::visible_line,
 };
 
 pub(super) const HELP: &str = "\
@@ -173,20 +170,15 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     let path = Some(mapping_path(args)).filter(|path| args.map.is_some() || path.exists());
     let (archive, mut plan) = read(app, format, args, path).await?;
     let owner = running.as_ref().map_or_else(|| app.user(), |state| Ok(&state.by))?;
-    let level = client.cluster().await?.level;
-    if level >= Some(LEVEL_14) {
-        let applied_steps = running.as_ref().map_or(0, |state| state.next_step);
-        plan.continue_after(
-            &client.earlier_imports().await?,
-            archive.directory(),
-            owner,
-            applied_steps,
-        )
-        .map_err(archive_error)?;
-    } else if running.is_none() && !args.separate {
-        check_first_import(app).await?;
-    }
-    let survey = Survey::take(client, &plan, owner, level).await?;
+    let applied_steps = running.as_ref().map_or(0, |state| state.next_step);
+    plan.continue_after(
+        &client.earlier_imports().await?,
+        archive.directory(),
+        owner,
+        applied_steps,
+    )
+    .map_err(archive_error)?;
+    let survey = Survey::take(client, &plan, owner).await?;
     let preview = match &running {
         Some(state) => check_resumable(app, state, &plan)?,
         None => review(args, &mut plan, &survey)?,
@@ -215,20 +207,6 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
         Ok(()) = tokio::signal::ctrl_c() => return Err(unfinished("the import was interrupted".to_owned())),
     };
     app.output.done(&outcome, &report::finished(&outcome, &guest_steps))
-}
-
-/// Refuses to duplicate an earlier import in a cluster that cannot continue it yet.
-async fn check_first_import(app: &App) -> Result<(), ClientError> {
-    let client = app.client()?;
-    let log = all_pages(async |before| client.audit_log(before, PAGE_ITEMS_MAX).await).await?;
-    if log.iter().any(|entry| entry.act.starts_with("import_")) {
-        return Err(ClientError::usage_hint(
-            "the team has an earlier import, which its feature level is too low to continue",
-            "upgrade all nodes and run `chatctl cluster release-level` first, or add --separate for an export of another workspace",
-        ));
-    }
-    app.output.note("note: until the upgrade is finished, channel titles and the sender names of bots are not imported");
-    Ok(())
 }
 
 /// Checks that the unfinished import is this one, and returns the note to print when it resumes.

@@ -24,7 +24,7 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["conversation", "unread", "mentions", "latest"]);
     for conversation in &all {
-        let closed = if conversation.is_closed() { " (closed)" } else { "" };
+        let closed = if conversation.closed { " (closed)" } else { "" };
         table.add_row([
             display_label(conversation) + closed,
             conversation.unread.to_string(),
@@ -50,7 +50,7 @@ pub(super) async fn all_conversations(client: &Client) -> Result<Vec<Conversatio
 
 /// The conversation's label, or for a group DM its participants.
 pub(super) fn display_label(conversation: &Conversation) -> String {
-    participants(&conversation.more).unwrap_or_else(|| visible_line(&conversation.conversation))
+    participants(&conversation.people).unwrap_or_else(|| visible_line(&conversation.conversation))
 }
 
 pub(super) fn excerpt(app: &App, message: Option<&Message>) -> String {

@@ -11,7 +11,6 @@ use crate::{
     args::{Name, duration},
     code_input::{self, CodeArgs},
     discovery::discover,
-    fields::UserFields,
     output::{shell_quoted, visible_line},
     password_input::{self, PasswordArgs},
 };
@@ -191,8 +190,10 @@ pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {
 
 pub(super) async fn whoami(app: &App) -> Result<(), ClientError> {
     let me = app.client()?.me().await?;
-    let until = UserFields::from(&me.more).until;
-    let until = until.map_or_else(String::new, |end| format!(" until {}", app.output.time(&end)));
+    let until = me
+        .until
+        .as_ref()
+        .map_or_else(String::new, |end| format!(" until {}", app.output.time(end)));
     let text = format!(
         "{} ({}{until}), {} unread",
         visible_line(&me.name),

@@ -25,5 +25,5 @@ pub(super) async fn list(app: &App, args: MentionsArgs) -> Result<(), ClientErro
         let unread = if mention.unread { app.output.bold(" (unread)") } else { String::new() };
         format!("{}{unread}", app.output.message_text(&mention.message))
     };
-    app.list_messages(pagination, fetch, |it| &it.message, text).await
+    app.list(pagination, fetch, text).await
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::{ClientError, Deletion, Finding, Message, app::App, output::visible_line};
+use crate::{ClientError, Finding, Message, app::App, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
@@ -56,7 +56,8 @@ pub(super) async fn delete(app: &App, args: DeleteArgs) -> Result<(), ClientErro
 
 async fn delete_one(app: &App, id: u64, everyone: bool) -> Result<(), ClientError> {
     let deletion = app.client()?.delete_message(id, everyone).await;
-    let Deletion { message, hidden, .. } = deletion.map_err(|error| with_message_id(id, error))?;
+    let message = deletion.map_err(|error| with_message_id(id, error))?;
+    let hidden = message.hidden;
     let (text, deleted_for) =
         if hidden { ("hidden for you", "you") } else { ("deleted for everyone", "everyone") };
     let conversation = visible_line(&message.conversation);

@@ -1,16 +1,13 @@
 //! The reason why a listed bot, invite or sign-in does not work.
 
-use serde_json::{Map, Value};
+use crate::{Problem, User, output::visible_line};
 
-use crate::{
-    fields::{Problem, ProblemFields},
-    output::visible_line,
-};
-
-/// Describes the `problem` among an item's fields, with its fix.
-pub(super) fn describe(fields: &Map<String, Value>) -> Option<String> {
-    let ProblemFields { problem, recheck_error } = fields.into();
-    let (Problem { message, hint, .. }, cause) =
-        (problem?, recheck_error.map(|it| format!(": {it}")));
+/// Describes a problem, with its cause and its fix.
+pub(super) fn describe(problem: Option<&Problem>, cause: Option<&str>) -> Option<String> {
+    let (Problem { message, hint, .. }, cause) = (problem?, cause.map(|it| format!(": {it}")));
     Some(visible_line(&format!("{message}{}; {hint}", cause.unwrap_or_default())))
+}
+
+pub(super) fn of_sign_in(user: &User) -> Option<String> {
+    describe(user.problem.as_ref(), user.recheck_error.as_deref())
 }

@@ -40,5 +40,5 @@ pub(super) async fn list(app: &App, args: SavedArgs) -> Result<(), ClientError> 
     let pagination = Pagination { limit, after: after.map(|id| id.to_string()) };
     let client = app.client()?;
     let fetch = async |after: Option<&str>, limit| client.saved(after, Some(limit)).await;
-    app.list_messages(pagination, fetch, |it| it, |message| app.output.message_text(message)).await
+    app.list(pagination, fetch, |message| app.output.message_text(message)).await
 }

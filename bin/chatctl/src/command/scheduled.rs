@@ -8,7 +8,6 @@ use crate::{
     ClientError, Scheduled,
     app::App,
     args::when::{self, When},
-    fields::ScheduledFields,
     output::visible_line,
 };
 
@@ -117,7 +116,7 @@ pub(super) fn confirm(app: &App, id: u64, at: &str) -> Result<(), ClientError> {
 }
 
 fn row(app: &App, item: &Scheduled) -> [String; 5] {
-    let ScheduledFields { every, message, reason } = (&item.more).into();
+    let Scheduled { every, message, reason, .. } = item.clone();
     let note = |value: Option<String>, prefix: &str| {
         value.map(|it| format!(" ({prefix}{it})")).unwrap_or_default()
     };

@@ -89,7 +89,7 @@ pub(super) async fn search(app: &App, args: SearchArgs) -> Result<(), ClientErro
         left = left.saturating_sub(u64::try_from(page.items.len()).unwrap_or(u64::MAX));
         for found in &page.items {
             if app.output.is_json() {
-                app.output.item(&app.output.marked(found, |it| &it.message), "")?;
+                app.output.item(&found, "")?;
             } else {
                 table.add_row(row(&app.output, found));
             }

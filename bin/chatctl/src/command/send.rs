@@ -7,7 +7,6 @@ use std::{
     path::PathBuf,
 };
 
-use chat::normalize;
 use clap::Args;
 use uuid::Uuid;
 
@@ -142,7 +141,7 @@ fn from_stdin(app: &App) -> Result<String, ClientError> {
             "use --lines to send each line as a separate message",
         ));
     }
-    let mut text = normalize::utf8(bytes)
+    let mut text = words::decode(&bytes)
         .map_err(|wrong| ClientError::usage(format!("the message on stdin: {wrong}")))?;
     let trimmed_len = text.trim_end_matches(['\n', '\r', '\u{b}', '\u{c}']).len();
     text.truncate(trimmed_len);

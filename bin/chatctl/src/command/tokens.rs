@@ -7,7 +7,6 @@ use crate::{
     ApiToken, Client, ClientError, PAGE_ITEMS_MAX, Secret, TokenScope,
     app::{App, all_pages},
     args::{Name, whole_seconds},
-    fields::StatusFields,
     output::visible_line,
 };
 
@@ -89,8 +88,8 @@ pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientEr
 /// Uses the team's public URL, or else that of the node that responded.
 async fn base_url(client: &Client) -> Result<String, ClientError> {
     let status = client.cluster().await?;
-    let public = StatusFields::from(&status.more).public;
-    let base = public.as_deref().map_or_else(|| client.preferred().to_string(), visible_line);
+    let base =
+        status.public.as_deref().map_or_else(|| client.preferred().to_string(), visible_line);
     Ok(base.trim_end_matches('/').to_owned())
 }
 

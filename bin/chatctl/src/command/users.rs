@@ -4,10 +4,9 @@ use clap::Args;
 use jiff::Timestamp;
 
 use crate::{
-    ClientError, Person,
+    ClientError, User,
     app::{App, Pagination},
     args::Name,
-    fields::UserFields,
     output::{account_name, visible_line},
 };
 
@@ -41,19 +40,18 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         filters.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
     let fetch =
         async |after: Option<&str>, limit| client.filter_people(&filters, after, limit).await;
-    let text = |person: &Person| {
-        let Person { user, more } = person;
-        let fields = UserFields::from(more);
+    let text = |user: &User| {
+        let fields = user.clone();
         let is_ahead =
             |time: &String| time.parse().is_ok_and(|time: Timestamp| time > Timestamp::now());
         let notes = [
             user.deleted.then(|| "deleted".to_owned()),
-            person.is_suspended().then(|| "suspended".to_owned()),
+            user.suspended.then(|| "suspended".to_owned()),
             fields.until.map(|end| format!("until {}", app.output.time(&end))),
             fields.display_name,
             fields.job_title,
             fields.time_zone,
-            super::problems::describe(more),
+            super::problems::of_sign_in(user),
             fields.status.filter(|_| fields.status_until.as_ref().is_none_or(is_ahead)),
             fields
                 .paused_until
@@ -66,7 +64,7 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         } else {
             format!(" ({})", visible_line(&notes.join(", ")))
         };
-        format!("{} {}{notes}", account_name(&user.name, person.is_bot()), visible_line(&user.role))
+        format!("{} {}{notes}", account_name(&user.name, user.bot), visible_line(&user.role))
     };
     app.list(pagination, fetch, text).await
 }

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use chatctl::ENDPOINTS_MAX;
+use holdfast_client::ENDPOINTS_MAX;
 use serde_json::{Value, json};
 
 use crate::fixture::{Fixture, cluster, code, healthy};

@@ -131,9 +131,11 @@ pub(super) fn cluster() -> Value {
     let node = |id: u64, role: &str, reachable: bool| {
         json!({"id": id, "role": role, "reachable": reachable, "term": 7, "commit": 10,
             "applied": 9, "durable": 10, "lag": 1, "version": env!("CARGO_PKG_VERSION"),
-            "hash": "ab", "hash_index": 9})
+            "hash": "ab", "hash_index": 9, "part": "voter", "draining": false, "room": "enough", "disk": null})
     };
     json!({"cluster": "team", "leader": 1, "term": 7, "mode": "majority", "survives": [[2], [3]],
+        "node": 1, "serves": true, "summary": "survives the loss of any one of 2 and 3; not of node 1", "copies": 0,
+        "needs": [], "findings": [], "joiners": [],
         "nodes": [node(1, "leader", true), node(2, "follower", true), node(3, "follower", false)]})
 }
 
@@ -149,6 +151,17 @@ pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
         "POST /v1/logout" => (204, Value::Null),
         "GET /v1/me" => (200, json!({"name": "alice", "role": "member", "unread": 2})),
         "GET /v1/cluster" => (200, cluster()),
+        "GET /v1/me/security" => (
+            200,
+            json!({
+                "has_password": true, "password_login": true, "sso_linked": false, "confirmed": false, "totp": false,
+                "recovery_codes_left": 0, "second_factor_required": false, "must_enroll": false,
+            }),
+        ),
+        _ if line.starts_with("GET /v1/admin/") => (
+            403,
+            json!({"error": {"code": "not_allowed", "message": "only admins", "hint": "ask one"}}),
+        ),
         "POST /v1/messages" => (201, message(20, "@bob", 3, "alice", "hi")),
         "GET /v1/conversations" => {
             let conversation = |name: &str, unread: u64, read_upto: u64| {

@@ -11,6 +11,7 @@ const END: u8 = 4;
 
 /// Summary of a complete backup.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
 pub struct BackupSummary {
     /// The last entry of the log that is in the backup.
     pub index: u64,

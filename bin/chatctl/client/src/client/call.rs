@@ -191,8 +191,6 @@ impl Client {
                 match self.attempt(at, call, key, limits, deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
-                        self.record_guests(&response.body);
-                        self.record_hidden(&response.body);
                         return Ok(response);
                     }
                     AttemptOutcome::ClockSkew(_) if renewable && !reasons.maybe_applied => {

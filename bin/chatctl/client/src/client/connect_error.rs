@@ -113,7 +113,6 @@ pub(crate) fn hint(detail: &str) -> &'static str {
         None if detail.contains("checkpoints fail their check") => {
             "`chatctl doctor` shows the cause"
         }
-        // Matches the disk-full message of both current and older nodes.
         None if detail.contains("the leader's disk") => {
             "free up disk space; `chatctl cluster status` shows which nodes are full"
         }

@@ -41,7 +41,6 @@ pub(crate) struct Socket {
     /// The node's first frame.
     pub(crate) ready: Event,
     handshake_time: Duration,
-    client: Client,
 }
 
 impl Socket {
@@ -95,19 +94,8 @@ impl Socket {
             client_async_tls_with_config(endpoint.events(), tcp, Some(config), Some(connector));
         let (ws, response) = upgrade.await.map_err(|error| transport_error(&error))?;
         client.read_headers(response.headers());
-        let ready = Event {
-            kind: EventKind::Ready,
-            cursor: None,
-            message: None,
-            user: None,
-            erased: false,
-            request_id: None,
-            error: None,
-            retry: false,
-            more: serde_json::Map::new(),
-        };
-        let mut socket =
-            Self { ws, at, ready, handshake_time: Duration::ZERO, client: client.clone() };
+        let ready = Event::default();
+        let mut socket = Self { ws, at, ready, handshake_time: Duration::ZERO };
         let mut hello = serde_json::json!({"type": "hello", "token": client.token()});
         if let Some(after) = after {
             hello["after"] = after.to_string().into();
@@ -167,8 +155,6 @@ impl Socket {
         };
         let event: Event = serde_json::from_str(&text)
             .map_err(|error| SocketError::Down(format!("invalid frame: {error}")))?;
-        self.client.record_guests(text.as_bytes());
-        self.client.record_hidden(text.as_bytes());
         match (event.kind, event.error) {
             (EventKind::Error, Some(failure)) if !event.retry => {
                 Err(SocketError::Refused(failure.into_error(0)))

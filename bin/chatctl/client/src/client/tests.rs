@@ -315,7 +315,7 @@ async fn paths_and_bodies_follow_the_contract() {
     client.join("general").await.unwrap();
     client.mark_read(&bob(), 42).await.unwrap();
     drop(client.history(&bob(), HistoryQuery { after: Some(3), ..HistoryQuery::default() }).await);
-    drop(client.users(Some("a*&b"), None, Some(5)).await);
+    drop(client.filter_people(&[("match", "a*&b")], None, 5).await);
     client.set_password("old", "new").await.unwrap();
     client.end_login(7).await.unwrap();
     drop(client.edit(4, "x").await);
@@ -329,7 +329,7 @@ async fn paths_and_bodies_follow_the_contract() {
             "POST /v1/channels/general/join HTTP/1.1",
             "POST /v1/direct/bob/read HTTP/1.1",
             "GET /v1/direct/bob/messages?after=3 HTTP/1.1",
-            "GET /v1/users?match=a*%26b&limit=5 HTTP/1.1",
+            "GET /v1/users?limit=5&match=a*%26b HTTP/1.1",
             "PUT /v1/me/password HTTP/1.1",
             "DELETE /v1/me/sessions/7 HTTP/1.1",
             "PATCH /v1/messages/4 HTTP/1.1",

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::{
     ClientError, Target, app::App, args::when, command::inbox::all_conversations,
-    fields::ConversationFields, output::visible_line,
+    output::visible_line,
 };
 
 #[derive(Args, Debug)]
@@ -178,7 +178,7 @@ async fn conversation_id(app: &App, to: &Target) -> Result<String, ClientError> 
     let label = to.to_string();
     let all = all_conversations(app.client()?).await?;
     let found = all.into_iter().find(|known| known.conversation == label);
-    let id = found.and_then(|known| ConversationFields::from(&known.more).id);
+    let id = found.map(|known| known.id);
     id.ok_or_else(|| {
         ClientError::usage_hint(
             format!("{label} is not one of your conversations"),

@@ -5,18 +5,16 @@ use std::{
     path::PathBuf,
 };
 
-use chat::limits::LEVEL_14;
 use clap::Args;
 use importer::mapping::{Addresses, Mapping};
 use serde::Serialize;
 
 use super::email;
 use crate::{
-    ClaimLink, ClientError, Finding, MAIL_RECIPIENTS_MAX, PAGE_ITEMS_MAX, Person,
+    ClaimLink, ClientError, Finding, MAIL_RECIPIENTS_MAX, PAGE_ITEMS_MAX, User,
     app::{App, all_pages},
     args::Name,
     confirm::confirm_yes,
-    fields::UserFields,
     output::visible_line,
 };
 
@@ -82,8 +80,7 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
         return Err(ClientError::usage("no links were issued"));
     }
     let client = app.client()?;
-    let has_sources = mapping.is_some() && client.cluster().await?.level >= Some(LEVEL_14);
-    let earlier = if has_sources { client.earlier_imports().await? } else { Vec::new() };
+    let earlier = if mapping.is_some() { client.earlier_imports().await? } else { Vec::new() };
     let addresses = mapping.as_ref().map(|it| Addresses::new(it, &earlier));
     if let Some(addresses) = addresses.as_ref().filter(|_| args.send) {
         return send(app, &users, addresses, may_ask, args.trust_names).await;
@@ -122,17 +119,17 @@ async fn send(
     // This fails for anybody but an owner, who would otherwise find no unclaimed accounts.
     client.import_status().await?;
     let mut people =
-        all_pages(async |after| client.people(None, after, PAGE_ITEMS_MAX).await).await?;
-    people.retain(|it| is_claimable(it) && (users.is_empty() || users.contains(&it.user.name)));
+        all_pages(async |after| client.filter_people(&[], after, PAGE_ITEMS_MAX).await).await?;
+    people.retain(|it| is_claimable(it) && (users.is_empty() || users.contains(&it.name)));
     let (mut recipients, mut by_name) = (Vec::new(), Vec::new());
     let skip = |user: &str, reason: &str| {
         app.output.note(&visible_line(&format!("{user}: not sent: {reason}")));
     };
-    for user in users.iter().filter(|user| people.iter().all(|it| it.user.name != **user)) {
+    for user in users.iter().filter(|user| people.iter().all(|it| it.name != **user)) {
         skip(user, "the account is claimed, suspended or not imported");
     }
-    for Person { user, more } in &people {
-        match addresses.get(&user.name, UserFields::from(more).display_name.as_deref()) {
+    for user in &people {
+        match addresses.get(&user.name, user.display_name.as_deref()) {
             Some(it) if it.is_confirmed || trust_names => recipients.push((&*user.name, it.email)),
             Some(it) => by_name.push((&*user.name, it.email)),
             None => skip(&user.name, "the mapping has no address for this account; use --email"),
@@ -170,8 +167,8 @@ fn unconfirmed(email: &str) -> String {
     format!("{email} is matched by name only; check it, and add --trust-names")
 }
 
-fn is_claimable(person: &Person) -> bool {
-    UserFields::from(&person.more).unclaimed && !person.is_suspended()
+fn is_claimable(person: &User) -> bool {
+    person.unclaimed && !person.suspended
 }
 
 /// Mails the links, prints the results, and returns the number of refusals.

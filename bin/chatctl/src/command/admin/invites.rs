@@ -13,7 +13,6 @@ use crate::{
     app::App,
     args::{ChannelName, when, whole_seconds},
     command::problems,
-    fields::InviteFields,
     output::{columns, visible_line},
 };
 
@@ -140,7 +139,7 @@ fn print_link(app: &App, invite: &Invitation) -> Result<(), ClientError> {
     let people =
         if invite.uses == 1 { "one person".into() } else { format!("{} people", invite.uses) };
     app.output.note(&format!("valid for {people}, until {}", app.output.time(&invite.expires)));
-    if let Some(problem) = problems::describe(&invite.more) {
+    if let Some(problem) = problems::describe(invite.problem.as_ref(), None) {
         app.output.note(&format!("warning: {problem}"));
     }
     Ok(())
@@ -151,36 +150,35 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
     if app.output.is_json() {
         return invites.iter().try_for_each(|invite| app.output.item(invite, ""));
     }
-    let fields = || invites.iter().map(|invite| InviteFields::from(&invite.more));
     let (has_guests, has_mails) =
-        (fields().any(|it| it.guest), fields().any(|it| it.email.is_some()));
+        (invites.iter().any(|it| it.guest), invites.iter().any(|it| it.email.is_some()));
     let mut header = vec!["id", "used", "until", "by", "channels"];
     header.extend(has_guests.then_some("role"));
     header.extend(has_mails.then_some(["email", "delivery"]).into_iter().flatten());
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(header);
     for invite in &invites {
-        let InviteFields { by, guest, until, email, delivery, .. } = (&invite.more).into();
+        let Invitation { by, guest, until, email, delivery, .. } = invite;
         let channels: Vec<_> = invite.channels.iter().map(|name| format!("#{name}")).collect();
         let mut row = vec![
             invite.id.to_string(),
             format!("{} of {}", invite.used, invite.uses),
             app.output.time(&invite.expires),
-            visible_line(&by.unwrap_or_default()),
+            visible_line(by),
             visible_line(&channels.join(" ")),
         ];
         row.extend(has_guests.then(|| match until.as_deref().map(visible_line) {
             Some(end) => format!("guest until {}", app.output.time(&end)),
-            None if guest => "guest".to_owned(),
+            None if *guest => "guest".to_owned(),
             None => "member".to_owned(),
         }));
-        row.extend(email.iter().chain(&delivery).map(|it| visible_line(it)));
+        row.extend(email.iter().chain(delivery).map(|it| visible_line(it)));
         table.add_row(row);
     }
     app.output.line(&columns(&table))?;
     for invite in &invites {
-        let unsent = InviteFields::from(&invite.more).delivery_error.as_deref().map(visible_line);
-        for reason in problems::describe(&invite.more).into_iter().chain(unsent) {
+        let unsent = invite.delivery_error.as_deref().map(visible_line);
+        for reason in problems::describe(invite.problem.as_ref(), None).into_iter().chain(unsent) {
             app.output.line(&format!("invite {}: {reason}", invite.id))?;
         }
     }

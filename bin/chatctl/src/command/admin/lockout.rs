@@ -43,7 +43,7 @@ pub(super) async fn warn(
     Err(ClientError::usage("nothing was changed"))
 }
 
-/// Errors are ignored: an older node lacks the filters, and the change itself reports any other.
+/// Errors are ignored: the change itself reports them.
 async fn warnings(client: &Client, change: &Map<String, Value>) -> Vec<String> {
     let mut warnings = Vec::new();
     for (setting, value, state, effect) in RISKS {
@@ -51,7 +51,7 @@ async fn warnings(client: &Client, change: &Map<String, Value>) -> Vec<String> {
             && let Ok(page) = client.filter_people(&[("state", state)], None, NAMED_MAX).await
             && !page.items.is_empty()
         {
-            let names: Vec<_> = page.items.into_iter().map(|it| it.user.name).collect();
+            let names: Vec<_> = page.items.into_iter().map(|it| it.name).collect();
             let more =
                 page.next.map(|_| format!(" and others (see `chatctl users --state {state}`)"));
             warnings.push(format!("{}{} {effect}", names.join(", "), more.unwrap_or_default()));

@@ -9,7 +9,7 @@ use super::{
     without_nulls,
 };
 use crate::{
-    ClientError, Registration, Settings, TeamSettings,
+    ClientError, Registration, TeamSettings,
     app::App,
     args::{RetentionPeriod, Switch, whole_seconds},
     output::{format_retention, format_seconds, visible_line},
@@ -117,24 +117,24 @@ pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), Clien
 
 /// Lists the settings under the names of their flags, without those that the node did not send.
 fn text(settings: &TeamSettings) -> String {
-    let Settings { registration, erase_within } = settings.basic;
-    let switch = |is_on: Option<bool>| Some(if is_on? { "on" } else { "off" }.to_owned());
+    let TeamSettings { registration, erase_within, .. } = *settings;
+    let switch = |is_on: bool| Some(if is_on { "on" } else { "off" }.to_owned());
     let rows = [
         ("registration", Some(registration.to_string())),
         ("erase-within", Some(format_seconds(erase_within))),
         ("retention", Some(format_retention(settings.retention))),
-        ("undo-within", settings.undo_within.map(format_period)),
-        ("name", settings.name.as_deref().map(visible_line)),
+        ("undo-within", Some(format_period(settings.undo_within))),
+        ("name", Some(visible_line(&settings.name))),
         ("push", switch(settings.push)),
         ("push-text", switch(settings.push_text)),
-        ("email", switch(settings.email)),
-        ("email-text", switch(settings.email_text)),
+        ("email", settings.email.and_then(switch)),
+        ("email-text", settings.email_text.and_then(switch)),
         ("require-2fa", switch(settings.require_second_factor)),
         ("password-login", switch(settings.password_login)),
         ("sso-signup", switch(settings.sso_signup)),
         ("sso-group", settings.sso_group.as_deref().map(visible_line)),
-        ("link-previews", settings.link_previews.as_deref().map(visible_line)),
-        ("call-url", settings.call_url.as_deref().filter(|it| !it.is_empty()).map(visible_line)),
+        ("link-previews", Some(visible_line(&settings.link_previews))),
+        ("call-url", Some(&*settings.call_url).filter(|it| !it.is_empty()).map(visible_line)),
         ("snapshots", switch(settings.device_snapshots)),
     ];
     let lines = rows.into_iter().filter_map(|(flag, value)| Some(format!("{flag:16}{}", value?)));
@@ -164,11 +164,23 @@ mod tests {
     #[test]
     fn settings_are_shown_in_their_input_format() {
         assert_eq!(whole_seconds(&format_seconds(694_861)), Ok(694_861));
-        let text_of = |settings| text(&serde_json::from_value(settings).unwrap());
-        let shown = "registration    invite\nerase-within    1 hour 30 minutes\nretention       ";
-        let mut settings = json!({"registration": "invite", "erase_within": 5400});
-        assert_eq!(text_of(settings.clone()), format!("{shown}forever"));
-        (settings["retention"], settings["password_login"]) = (json!(86_400), json!(false));
-        assert_eq!(text_of(settings), format!("{shown}1 day\npassword-login  off"));
+        let settings = json!({
+            "name": "Acme", "registration": "invite", "erase_within": 5400, "retention": 86_400, "undo_within": 0, "push": true,
+            "push_text": true, "require_second_factor": false, "password_login": false, "sso_signup": false,
+            "link_previews": "off", "call_url": "", "device_snapshots": true,
+        });
+        let text = text(&serde_json::from_value(settings).unwrap());
+        assert!(
+            text.starts_with(
+                "registration    invite\nerase-within    1 hour 30 minutes\nretention       1 day\n"
+            ),
+            "{text}"
+        );
+        assert!(
+            text.contains("\npassword-login  off\n")
+                && !text.contains("email")
+                && !text.contains("call-url"),
+            "{text}"
+        );
     }
 }

@@ -6,10 +6,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::{
-    Client, ClientError, Person,
+    Client, ClientError,
     app::App,
     args::{Name, when},
-    fields::UserFields,
 };
 
 pub(super) const ROLE_HELP: &str = "\
@@ -68,7 +67,7 @@ fn guest_end(text: &str) -> Result<GuestEnd, String> {
     (text != "never").then(|| when::at(text, &when::now())).transpose().map(GuestEnd)
 }
 
-/// Checks the end before anything is sent, because nodes up to release 0.6.0 change the role before they check it.
+/// Makes an impossible end a usage error, which names the flag.
 fn check_end(end: Timestamp) -> Result<String, ClientError> {
     let ahead_us = u64::try_from(end.as_microsecond() - Timestamp::now().as_microsecond());
     if !ahead_us.is_ok_and(|it| (1..=chat::scheduled::AHEAD_US_MAX).contains(&it)) {
@@ -100,14 +99,17 @@ pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
         app.output.note(&format!("{user} has left the private channels that you cannot see"));
     }
     // The role has changed, so a failure to read this must not fail the command.
-    let person =
-        app.client()?.people(Some(&user), None, 1).await.ok().and_then(|mut it| it.items.pop());
-    let fields = person.map(|it| it.more).unwrap_or_default();
-    if let Some(count) = UserFields::from(&fields).hidden_channels {
+    let person = app
+        .client()?
+        .filter_people(&[("match", &user)], None, 1)
+        .await
+        .ok()
+        .and_then(|mut it| it.items.pop());
+    if let Some(count) = person.as_ref().and_then(|it| it.hidden_channels) {
         app.output.note(&format!("warning: {user} stays in private channels that you cannot see ({count}); to remove them from all, run \
              `chatctl admin role {user} guest --leave-hidden-channels`"));
     }
-    if let Some(problem) = crate::command::problems::describe(&fields) {
+    if let Some(problem) = person.as_ref().and_then(crate::command::problems::of_sign_in) {
         app.output.note(&format!("warning: {problem}"));
     }
     Ok(())
@@ -123,9 +125,9 @@ async fn set_guest_end(
     let until = end.map(check_end).transpose()?;
     let until = until.as_deref().unwrap_or("never");
     let client = app.client()?;
-    let before = client.people(Some(user), None, 1).await?.items.pop();
+    let before = client.filter_people(&[("match", user)], None, 1).await?.items.pop();
     change["until"] = until.into();
-    if !before.as_ref().is_some_and(Person::is_guest) {
+    if !before.as_ref().is_some_and(|it| it.role == "guest") {
         change["role"] = "guest".into();
     }
     let mut changed = json!(client.change_user(user, change).await?);
@@ -136,7 +138,7 @@ async fn set_guest_end(
         format!("until {}", app.output.time_with_offset(until))
     };
     app.output.done(&changed, &format!("{user} is a guest {end}"))?;
-    if before.is_some_and(|it| it.is_suspended()) {
+    if before.is_some_and(|it| it.suspended) {
         app.output
             .note(&format!("{user} is still suspended: run `chatctl admin suspend {user} --undo`"));
     }
@@ -185,7 +187,7 @@ pub(super) async fn suspend(app: &App, args: SuspendArgs) -> Result<(), ClientEr
 }
 
 async fn suspension_changes_invites(client: &Client, user: &str) -> Result<bool, ClientError> {
-    let person = client.people(Some(user), None, 1).await?.items.pop();
-    let is_human = person.is_some_and(|it| !UserFields::from(&it.more).bot);
+    let person = client.filter_people(&[("match", user)], None, 1).await?.items.pop();
+    let is_human = person.is_some_and(|it| !it.bot);
     Ok(is_human && client.cluster().await?.level >= Some(LEVEL_19))
 }

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::directory::conversation_id;
-use crate::{Channel, Conversation, History, Message, Target, fields::ChannelFields};
+use crate::{Channel, Conversation, History, Message, Target};
 
 /// Messages that opening shows at least, and that `/more` adds.
 pub(super) const RECENT: usize = 20;
@@ -34,7 +34,7 @@ impl OpenConversation {
         page: &mut History,
     ) -> Self {
         // The page is also empty if all messages have expired.
-        let expired = channel.as_ref().and_then(|it| ChannelFields::from(&it.more).last_seq);
+        let expired = channel.as_ref().map(|it| it.last_seq);
         let expired = expired.or_else(|| listed.map(|it| it.read_upto)).unwrap_or(0);
         let (newest_id, newest) = page.items.last().map_or((0, expired), |it| (it.id, it.seq));
         let read_upto = listed.map_or(newest, read_upto);

@@ -12,7 +12,6 @@ use words::Keywords;
 use crate::{
     Client, ClientError, Conversation,
     command::inbox::{all_conversations, display_label},
-    fields::ConversationFields,
     output::visible_line,
 };
 
@@ -93,5 +92,5 @@ impl Directory {
 }
 
 pub(super) fn conversation_id(conversation: &Conversation) -> Option<String> {
-    ConversationFields::from(&conversation.more).id
+    Some(conversation.id.clone())
 }

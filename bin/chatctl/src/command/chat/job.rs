@@ -13,8 +13,8 @@ use super::{
     threads::FollowedThreads,
 };
 use crate::{
-    Channel, Client, ClientError, CommandReply, Deletion, Departure, History, HistoryQuery,
-    Message, Outgoing, Target,
+    Channel, Client, ClientError, CommandReply, Departure, History, HistoryQuery, Message,
+    Outgoing, Target,
     app::App,
     command::{group_dm::Recipients, reactions::set_reaction},
 };
@@ -60,7 +60,7 @@ pub(super) enum LineResult {
     Thread(History),
     /// A message was changed. An event reports that if the message has been shown.
     Changed(Box<Message>),
-    Deleted(Box<Deletion>),
+    Deleted(Box<Message>),
     TeamCommand(CommandReply),
     Left(Departure),
 }

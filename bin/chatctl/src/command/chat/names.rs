@@ -22,7 +22,8 @@ impl Names {
         names.add_pages('@', groups, |it| Some(it.name)).await;
         let channels = async |after: Option<&str>| client.channels(None, after, limit).await;
         names.add_pages('#', channels, |it| Some(it.name)).await;
-        let users = async |after: Option<&str>| client.users(None, after, limit).await;
+        let users =
+            async |after: Option<&str>| client.filter_people(&[], after, PAGE_ITEMS_MAX).await;
         names.add_pages('@', users, |it| (!it.deleted).then_some(it.name)).await;
         names
     }

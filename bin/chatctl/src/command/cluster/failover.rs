@@ -12,20 +12,21 @@ use tokio::time::{Instant, sleep};
 
 use super::membership;
 use crate::{
-    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus,
-    app::App,
+    Client, ClientError, ClusterStatus, Endpoint, FenceDrill, Finding, NodeStatus, app::App,
     args::duration,
-    fields::{Drill, FailoverSettings, Fence, NodeFields},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node kills its fence command after this time if `fence_timeout_ms` is not set.
 const DEFAULT_FENCE_TIMEOUT_MS: u64 = 60_000;
 
-impl Fence {
-    fn of(node: &NodeStatus) -> Option<Self> {
-        NodeFields::from(&node.more).fence
-    }
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FailoverSettings {
+    auto_shrink: bool,
+    dead_after_ms: u64,
+    solo_after_ms: u64,
+    min_copies: u64,
 }
 
 /// A setting of the cluster.
@@ -112,17 +113,17 @@ pub(super) async fn fence(app: &App, args: FenceArgs) -> Result<(), ClientError>
     membership::confirm(app, node, yes, &drill_warning(&status, node, fencer.id))?;
     let client = connect(client, &status, fencer);
     let (by, number) = client.start_fence_drill(node).await?;
-    let timeout_ms = Fence::of(fencer).and_then(|fence| fence.timeout_ms);
+    let timeout_ms = fencer.fence.as_ref().and_then(|fence| fence.timeout_ms);
     let limit = Duration::from_millis(timeout_ms.unwrap_or(DEFAULT_FENCE_TIMEOUT_MS)) + app.timeout;
     let failed = |finding, message, hint: String| {
         Err(ClientError::Found { finding, message, hint: Some(hint) })
     };
     match drill_result(&client, by, number, limit).await? {
-        Some(Drill { error: None, .. }) => app.output.done(
+        Some(FenceDrill { error: None, .. }) => app.output.done(
             &json!({"change": "fence", "node": node, "by": by}),
             &format!("node {by} switched node {node} off: start it again"),
         ),
-        Some(Drill { error: Some(error), .. }) => failed(
+        Some(FenceDrill { error: Some(error), .. }) => failed(
             Finding::Unhealthy,
             format!("the fence command of node {by} failed against node {node} ({error})"),
             format!(
@@ -143,7 +144,7 @@ async fn drill_result(
     by: u64,
     number: u64,
     limit: Duration,
-) -> Result<Option<Drill>, ClientError> {
+) -> Result<Option<FenceDrill>, ClientError> {
     let deadline = Instant::now() + limit;
     while Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
@@ -153,7 +154,7 @@ async fn drill_result(
             Err(error) => return Err(error),
         };
         let fencer = status.nodes.iter().find(|node| node.id == by);
-        let drill = fencer.and_then(Fence::of).and_then(|fence| fence.drill);
+        let drill = fencer.and_then(|it| it.fence.as_ref()?.drill.clone());
         if let Some(drill) = drill.filter(|drill| drill.number == number && drill.done) {
             return Ok(Some(drill));
         }
@@ -171,7 +172,7 @@ fn choose_fencer(
     let others = status.nodes.iter().filter(|node| node.id != target && node.reachable);
     let candidates = others.filter(|node| from.is_none_or(|from| from == node.id));
     let priority = |node: &&NodeStatus| {
-        let fence = Fence::of(node);
+        let fence = node.fence.as_ref();
         let has_failed =
             fence.iter().flat_map(|fence| &fence.failures).any(|failure| failure.node == target);
         (fence.is_some(), has_failed, status.leader == Some(node.id))

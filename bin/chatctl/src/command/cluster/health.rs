@@ -5,15 +5,10 @@
 
 use std::time::Duration;
 
-use advice::list;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::membership::is_voter;
-use crate::{
-    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, fields::StatusFields,
-    output::visible_line,
-};
+use crate::{Client, ClientError, ClusterStatus, Endpoint, Finding, output::visible_line};
 
 /// Long enough for an election, even on a busy machine.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,11 +38,11 @@ pub(in crate::command) async fn fetch(client: &Client) -> Result<Health, ClientE
     loop {
         let asked = Instant::now();
         let status = client.cluster().await?;
-        if has_leader(&status) {
+        if status.serves {
             return Ok(Health::from_status(status));
         }
         let state = query_all(client, status, NODE_TIMEOUT + asked.elapsed() * 4).await;
-        let is_decided = has_leader(&state.status) || is_down(&state.status);
+        let is_decided = state.status.serves || is_down(&state.status);
         if is_decided || Instant::now() >= end {
             return Ok(state);
         }
@@ -66,7 +61,7 @@ async fn query_all(client: &Client, status: ClusterStatus, limit: Duration) -> H
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
         let reported = timeout(limit, client.only(&endpoint).cluster()).await.ok()?.ok()?;
         // Behind a proxy, another node may have responded.
-        Some((StatusFields::from(&reported.more).node.unwrap_or(node.id), reported))
+        Some((reported.node, reported))
     });
     let reported: Vec<_> = join_all(queries).await.into_iter().flatten().collect();
     best_view(status, reported)
@@ -76,7 +71,7 @@ fn best_view(status: ClusterStatus, reported: Vec<(u64, ClusterStatus)>) -> Heal
     let responded: Vec<u64> = reported.iter().map(|(id, _)| *id).collect();
     let rank = |status: &ClusterStatus| {
         let reachable = status.nodes.iter().filter(|node| node.reachable).count();
-        (has_leader(status), reachable)
+        (status.serves, reachable)
     };
     let views = reported.into_iter().map(|(_, reported)| reported);
     // On a tie, keep the view of the node that was queried first.
@@ -87,26 +82,9 @@ fn best_view(status: ClusterStatus, reported: Vec<(u64, ClusterStatus)>) -> Heal
     Health { status, partitioned }
 }
 
-/// Whether there is a reachable leader with a quorum.
-fn has_leader(status: &ClusterStatus) -> bool {
-    if let Some(serves) = StatusFields::from(&status.more).serves {
-        return serves;
-    }
-    // Older nodes do not report whether the leader has a quorum.
-    status.leader.is_some_and(|leader| {
-        let node = status.nodes.iter().find(|node| node.id == leader);
-        node.is_none_or(|node| node.reachable)
-    })
-}
-
 /// Whether the outage is known to last until an operator starts a node.
 fn is_down(status: &ClusterStatus) -> bool {
-    !StatusFields::from(&status.more).needs.is_empty()
-}
-
-/// The node's own health summary; older nodes send none.
-pub(super) fn summary(status: &ClusterStatus) -> Option<String> {
-    StatusFields::from(&status.more).summary.as_deref().map(visible_line)
+    !status.needs.is_empty()
 }
 
 impl Health {
@@ -130,64 +108,28 @@ impl Health {
 
 /// The cause of the outage in this status, if any. `partitioned` lists running nodes that the others cannot reach.
 pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outage> {
-    if has_leader(status) {
+    if status.serves {
         return None;
     }
-    let voters: Vec<&NodeStatus> = status.nodes.iter().filter(|node| is_voter(node)).collect();
-    let missing = voters.iter().filter(|node| !node.reachable).map(|node| node.id);
-    let missing: Vec<u64> = missing.collect();
-    let running = voters.len() - missing.len();
-    if let Some(what) =
-        summary(status).filter(|_| partitioned.is_empty() || !status.problems().is_empty())
-    {
-        let fix = if StatusFields::from(&status.more).needs_recovery {
+    if partitioned.is_empty() || !status.problems.is_empty() {
+        let fix = if status.needs_recovery {
             "see those steps"
         } else if is_down(status) {
             "see the findings above; once those nodes run, chat resumes, and no acknowledged message is lost"
         } else {
             "see the status again in a moment"
         };
-        return Some(Outage { what, fix: fix.to_owned() });
+        return Some(Outage { what: visible_line(&status.summary), fix: fix.to_owned() });
     }
-    let down = "chat is down: there is no leader";
-    let Some(needed @ 1..) = (voters.len() / 2 + 1).checked_sub(running) else {
-        return Some(Outage {
-            what: format!("{down}, although {running} of {} voters are running", voters.len()),
-            fix: "check the nodes' logs to see what they are waiting for".to_owned(),
-        });
-    };
-    let fix = if !partitioned.is_empty() {
-        let verb = if partitioned.len() == 1 { "is" } else { "are" };
-        format!(
-            "{} {verb} running but unreachable from the other nodes: allow UDP on the peer port",
-            advice::nodes(partitioned, "and")
-        )
-    } else if needed == missing.len() {
-        format!("start {}", advice::nodes(&missing, "and"))
-    } else if needed == 1 {
-        format!("start node {}", list(&missing, "or"))
-    } else {
-        format!("start any {} of {}", number_word(needed), list(&missing, "and"))
-    };
-    Some(Outage { what: format!("{down}, because {}", nodes_are(&missing, "missing")), fix })
-}
-
-/// Formats "node 1 is down" or "nodes 1 and 2 are down".
-pub(super) fn nodes_are(ids: &[u64], what: &str) -> String {
-    format!("{} {} {what}", advice::nodes(ids, "and"), is_or_are(ids))
-}
-
-const fn is_or_are(ids: &[u64]) -> &'static str {
-    if ids.len() == 1 { "is" } else { "are" }
-}
-
-/// A small number in words.
-pub(super) fn number_word(number: usize) -> String {
-    match number {
-        1 => "one".to_owned(),
-        2 => "two".to_owned(),
-        more => more.to_string(),
-    }
+    let (nodes, verb) =
+        (advice::nodes(partitioned, "and"), if partitioned.len() == 1 { "is" } else { "are" });
+    Some(Outage {
+        what: "chat is down: there is no leader, because the nodes cannot reach each other"
+            .to_owned(),
+        fix: format!(
+            "{nodes} {verb} running but unreachable from the other nodes: allow UDP on the peer port"
+        ),
+    })
 }
 
 #[cfg(test)]
@@ -201,41 +143,15 @@ mod tests {
         let nodes: Vec<_> = (1..=voters)
             .map(|id| json!({"id": id, "role": "x", "reachable": reachable.contains(&id)}))
             .collect();
-        serde_json::from_value(json!({"cluster": "x", "leader": leader, "nodes": nodes})).unwrap()
+        serde_json::from_value(
+            json!({"cluster": "x", "leader": leader, "serves": leader.is_some(), "nodes": nodes}),
+        )
+        .unwrap()
     }
 
     fn outage_text(state: &Health) -> (String, String) {
         let Outage { what, fix } = state.outage().expect("there is no leader");
         (what, fix)
-    }
-
-    #[test]
-    fn an_outage_names_the_missing_nodes() {
-        for (voters, reachable, missing, fix) in [
-            (5, &[4, 5][..], "nodes 1, 2 and 3 are missing", "start node 1, 2 or 3"),
-            (5, &[5], "nodes 1, 2, 3 and 4 are missing", "start any two of 1, 2, 3 and 4"),
-            (3, &[3], "nodes 1 and 2 are missing", "start node 1 or 2"),
-            (2, &[1], "node 2 is missing", "start node 2"),
-            (3, &[], "nodes 1, 2 and 3 are missing", "start any two of 1, 2 and 3"),
-        ] {
-            let state = Health::from_status(status(None, voters, reachable));
-            let (what, reported) = outage_text(&state);
-            assert_eq!(what, format!("chat is down: there is no leader, because {missing}"));
-            assert_eq!(reported, fix);
-            assert_eq!(state.check_available().unwrap_err().exit_code(), 3);
-        }
-        let (what, fix) = outage_text(&Health::from_status(status(None, 3, &[1, 2])));
-        assert!(
-            what.ends_with("although 2 of 3 voters are running") && fix.contains("logs"),
-            "{what}; {fix}"
-        );
-    }
-
-    #[test]
-    fn an_unreachable_leader_does_not_count() {
-        assert!(!has_leader(&status(Some(1), 3, &[2, 3])));
-        let state = Health::from_status(status(Some(2), 3, &[2, 3]));
-        assert!(state.outage().is_none() && state.check_available().is_ok());
     }
 
     #[test]
@@ -246,7 +162,7 @@ mod tests {
         let split = best_view(alone(), vec![(1, alone()), (2, status(None, 3, &[2]))]);
         assert_eq!(split.partitioned, [2]);
         let (what, fix) = outage_text(&split);
-        assert!(what.ends_with("nodes 2 and 3 are missing"), "{what}");
+        assert!(what.ends_with("cannot reach each other"), "{what}");
         assert!(fix.starts_with("node 2 is running but unreachable from the other nodes"), "{fix}");
     }
 }

@@ -4,9 +4,8 @@ use crate::{LinkStatus, NodeStatus, output::visible_line};
 
 /// Returns a line such as "fsync 1.2 ms; to node 2: 98 ms, 1 % loss; to node 3: down (udp)", if the node reports it.
 pub(in crate::command) fn measurements(node: &NodeStatus) -> Option<String> {
-    let fsync = node.fsync_ms().map(|ms| format!("fsync {}", millis(ms)));
-    let links =
-        node.links().into_iter().map(|link| format!("to node {}: {}", link.node, state(&link)));
+    let fsync = node.fsync_ms.map(|ms| format!("fsync {}", millis(ms)));
+    let links = node.links.iter().map(|link| format!("to node {}: {}", link.node, state(link)));
     let parts: Vec<String> = fsync.into_iter().chain(links).collect();
     (!parts.is_empty()).then(|| parts.join("; "))
 }

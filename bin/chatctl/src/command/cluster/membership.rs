@@ -13,10 +13,7 @@ use serde_json::json;
 use tokio::time::{Instant, interval};
 
 use crate::{
-    ClientError, ClusterStatus, Finding, NodeStatus,
-    app::App,
-    confirm::confirm_node_id,
-    fields::{NodeFields, StatusFields},
+    ClientError, ClusterStatus, Finding, NodeStatus, app::App, confirm::confirm_node_id,
     output::visible_line,
 };
 
@@ -90,7 +87,7 @@ pub(super) async fn remove(app: &App, args: RemoveArgs) -> Result<(), ClientErro
     if find(&before, node).is_some() {
         confirm(app, node, yes, &remove_warning(&before, node))?;
     }
-    let index = client.remove_node_with_disk(node, &disk_of(&before, node)).await?;
+    let index = client.remove_node(node, Some(&disk_of(&before, node))).await?;
     let keys = format!("{}/help/operations/replacing-keys", client.preferred());
     let object = json!({"change": "remove", "node": node, "index": index.to_string()});
     app.output.done(
@@ -265,7 +262,7 @@ async fn poll_until(
 fn replace_warning(status: &ClusterStatus, node: u64) -> String {
     let warning = if find(status, node).is_some_and(|found| found.reachable) {
         " Warning: the node is still running with its current data!"
-    } else if StatusFields::from(&status.more).joiners.contains(&node) {
+    } else if status.joiners.contains(&node) {
         " A host with this id is already waiting, and gets all messages: make sure that it is not a former one."
     } else {
         ""
@@ -301,7 +298,7 @@ fn label(status: &ClusterStatus, node: u64) -> String {
 
 /// The disk id that a request names, so that it cannot affect a later disk. Zeros stand for none.
 fn disk_of(status: &ClusterStatus, node: u64) -> String {
-    let disk = find(status, node).and_then(|found| NodeFields::from(&found.more).disk);
+    let disk = find(status, node).and_then(|found| found.disk.clone());
     disk.unwrap_or_else(|| "0".repeat(32))
 }
 
@@ -309,9 +306,9 @@ fn find(status: &ClusterStatus, node: u64) -> Option<&NodeStatus> {
     status.nodes.iter().find(|found| found.id == node)
 }
 
-/// Whether the node votes. The first releases had only voters.
+/// Whether the node votes.
 pub(in crate::command) fn is_voter(node: &NodeStatus) -> bool {
-    NodeFields::from(&node.more).part.is_none_or(|part| part == "voter")
+    node.part == "voter"
 }
 
 /// Prints the warning and, on a terminal, prompts the user to type the node id. Returns whether it has prompted.
@@ -340,7 +337,11 @@ mod tests {
 
     #[test]
     fn the_vote_of_a_replaced_disk_does_not_end_the_wait() {
-        let node = |commit| NodeStatus { commit, ..status(&["voter"]).nodes.remove(0) };
+        let node = |commit| {
+            let mut node = status(&["voter"]).nodes.remove(0);
+            node.commit = commit;
+            node
+        };
         let votes = [None, Some(8), Some(9)].map(|commit| votes_since(&node(commit), 9));
         assert_eq!(votes, [false, false, true]);
     }
@@ -361,7 +362,7 @@ mod tests {
         let reported = |node| replace_warning(&status, node);
         assert!(reported(1).ends_with("the node is still running with its current data!"));
         assert!(reported(2).ends_with("it rejoins with a new data directory."));
-        status.more.insert("joiners".to_owned(), json!([2]));
+        status.joiners = vec![2];
         status.nodes[1].client = Some("https://b.test".to_owned());
         let text = replace_warning(&status, 2);
         assert!(text.contains("node 2 at https://b.test") && text.contains("is already waiting"));

@@ -2,20 +2,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use advice::list;
 use clap::Args;
 use comfy_table::{Table, presets};
 
-use super::{
-    health::{self, nodes_are, number_word},
-    help_url, links,
-    membership::is_voter,
-    older_nodes,
-};
+use super::{health, help_url, links};
 use crate::{
     ClientError, ClusterStatus, NodeStatus,
     app::App,
-    fields::{NodeFields, StatusFields},
     output::{columns, visible_line},
     wrap::{terminal_columns, wrap},
 };
@@ -44,8 +37,8 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
             "chat is up; guests cannot see the cluster's details".to_owned()
         } else {
             let date = super::time::date_line(app, client, &state.status);
-            let found = state.status.findings().unwrap_or_default().into_iter();
-            let urls = found.filter_map(|it| Some(help_url(client, &it.code?)));
+            let found = state.status.findings.iter();
+            let urls = found.map(|it| help_url(client, &it.code));
             let help = BTreeSet::from_iter(urls.map(|url| format!("\nhelp: {url}")));
             text(&state.status, terminal_columns())
                 + &String::from_iter(help)
@@ -101,7 +94,7 @@ fn text(status: &ClusterStatus, width: Option<usize>) -> String {
     let header = ["node", "role", "term", "commit", "applied", "durable", "lag", "version"];
     table.load_style(presets::NOTHING).set_header(header);
     for node in &status.nodes {
-        table.add_row(row(node, status.term));
+        table.add_row(row(node));
     }
     let mut text =
         format!("{}\n{}\n\n{}", fit(&heading), fit(&health_summary(status)), columns(&table));
@@ -135,30 +128,30 @@ fn wrap_clauses(line: &str, width: usize) -> String {
     wrap(&text, width, INDENT)
 }
 
-/// The number of disks that hold each write, if the node reports it.
+/// The number of disks that hold each write. A guest sees 0.
 fn copies(status: &ClusterStatus) -> String {
-    match StatusFields::from(&status.more).copies {
-        None => String::new(),
-        Some(1) => "; each write on 1 disk".to_owned(),
-        Some(copies) => format!("; each write on {copies} disks"),
+    match status.copies {
+        0 => String::new(),
+        1 => "; each write on 1 disk".to_owned(),
+        copies => format!("; each write on {copies} disks"),
     }
 }
 
 /// The progress of the nodes that are catching up, and the findings.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
-    let findings = older_nodes::findings(status).into_iter().map(|it| {
-        let severity = it.severity.as_deref().unwrap_or("warning");
-        visible_line(&format!("{severity}: {}", with_fix(&it.detail, &it.fix)))
-    });
+    let findings = status
+        .findings
+        .iter()
+        .map(|it| visible_line(&format!("{}: {}", it.severity, with_fix(&it.detail, &it.fix))));
     status.nodes.iter().filter_map(progress).chain(findings).collect()
 }
 
 fn progress(node: &NodeStatus) -> Option<String> {
-    let (id, fields) = (node.id, NodeFields::from(&node.more));
-    if let Some(size) = fields.copied_bytes.map(crate::output::format_size) {
+    let id = node.id;
+    if let Some(size) = node.copied_bytes.map(crate::output::format_size) {
         return Some(format!("node {id} is copying the data from another node: {size} so far"));
     }
-    let is_learning = fields.part? == "learner" && node.reachable && !fields.too_old;
+    let is_learning = node.part == "learner" && node.reachable && !node.too_old;
     Some(match node.lag.filter(|_| is_learning)? {
         0 => format!("node {id} has caught up and will be promoted to voter shortly"),
         lag => format!(
@@ -170,21 +163,19 @@ fn progress(node: &NodeStatus) -> Option<String> {
 /// The node's role, with its membership and drain state. An unreachable node is absent, whatever its last role.
 fn role(node: &NodeStatus) -> String {
     let mut role = visible_line(if node.reachable { &node.role } else { "absent" });
-    let fields = NodeFields::from(&node.more);
-    match fields.part.as_deref() {
-        None | Some("voter") => {}
-        Some("known") => role.push_str(", not voting"),
-        Some(kind) if kind == role => {}
-        Some(kind) => role.push_str(&format!(", {}", visible_line(kind))),
+    match &*node.part {
+        "voter" => {}
+        "known" => role.push_str(", not voting"),
+        kind if kind == role => {}
+        kind => role.push_str(&format!(", {}", visible_line(kind))),
     }
-    if fields.draining {
+    if node.draining {
         role.push_str(", drained");
     }
     role
 }
 
-fn row(node: &NodeStatus, term: u64) -> [String; 8] {
-    let term = NodeFields::from(&node.more).term.unwrap_or(term);
+fn row(node: &NodeStatus) -> [String; 8] {
     // The progress of an unreachable node is unknown.
     let reported = |value: Option<u64>| {
         let value = value.filter(|_| node.reachable);
@@ -193,7 +184,7 @@ fn row(node: &NodeStatus, term: u64) -> [String; 8] {
     [
         node.id.to_string(),
         role(node),
-        reported(Some(term)),
+        reported(Some(node.term)),
         reported(node.commit),
         reported(node.applied),
         reported(node.durable),
@@ -207,55 +198,7 @@ fn row(node: &NodeStatus, term: u64) -> [String; 8] {
 
 /// Describes which node failures are tolerated, which are not, and which nodes are already down.
 pub(in crate::command) fn survives(status: &ClusterStatus) -> String {
-    if let Some(summary) = health::summary(status) {
-        return summary;
-    }
-    let mut sets: Vec<&[u64]> =
-        status.survives.iter().map(Vec::as_slice).filter(|set| !set.is_empty()).collect();
-    sets.sort_unstable();
-    let mut tolerated: Vec<u64> = sets.iter().flat_map(|set| set.iter().copied()).collect();
-    tolerated.sort_unstable();
-    tolerated.dedup();
-    let others = |reachable: bool| -> Vec<u64> {
-        let voters = status.nodes.iter().filter(|node| is_voter(node));
-        let others =
-            voters.filter(|node| node.reachable == reachable && !tolerated.contains(&node.id));
-        others.map(|node| node.id).collect()
-    };
-    let mut text = match losses(&sets, &tolerated) {
-        Some(losses) => format!("survives the loss of {losses}"),
-        None => return with_down("has no redundancy left".to_owned(), &others(false)),
-    };
-    if let critical @ [_, ..] = others(true).as_slice() {
-        text.push_str(&format!("; not of node {}", list(critical, "or")));
-    }
-    with_down(text, &others(false))
-}
-
-fn with_down(text: String, down: &[u64]) -> String {
-    if down.is_empty() { text } else { format!("{text}; {}", nodes_are(down, "down")) }
-}
-
-/// Describes the sets of tolerated failures; `None` if there are none.
-fn losses(sets: &[&[u64]], tolerated: &[u64]) -> Option<String> {
-    let size = sets.first()?.len();
-    let is_every = sets.iter().all(|set| set.len() == size)
-        && sets.len() == combinations(tolerated.len(), size);
-    if is_every && tolerated.len() > size {
-        return Some(format!("any {} of {}", number_word(size), list(tolerated, "and")));
-    }
-    let each: Vec<String> = sets
-        .iter()
-        .map(|set| match set {
-            [one] => format!("node {one}"),
-            many => format!("nodes {} together", list(many, "and")),
-        })
-        .collect();
-    Some(each.join(", or of "))
-}
-
-fn combinations(from: usize, size: usize) -> usize {
-    (0..size).fold(1, |product, step| product * from.saturating_sub(step) / (step + 1))
+    visible_line(&status.summary)
 }
 
 #[cfg(test)]
@@ -264,48 +207,10 @@ mod tests {
 
     use super::*;
 
-    fn summary_of(sets: &str, nodes: u64, down: u64) -> String {
-        let nodes: Vec<String> = (1..=nodes)
-            .map(|id| format!(r#"{{"id":{id},"role":"follower","reachable":{}}}"#, id != down))
-            .collect();
-        let object = format!(
-            r#"{{"cluster":"x","leader":1,"term":7,"mode":"majority","survives":{sets},
-                "nodes":[{}]}}"#,
-            nodes.join(",")
-        );
-        survives(&serde_json::from_str(&object).unwrap())
-    }
-
-    #[test]
-    fn tolerated_failures_are_listed_by_node() {
-        for (sets, nodes, text) in [
-            ("[[1],[2],[3]]", 3, "any one of 1, 2 and 3"),
-            ("[[1],[3]]", 3, "any one of 1 and 3; not of node 2"),
-            ("[[2]]", 3, "node 2; not of node 1 or 3"),
-            ("[[1,2],[1,3],[2,3]]", 3, "any two of 1, 2 and 3"),
-            ("[[1,2],[3]]", 3, "nodes 1 and 2 together, or of node 3"),
-        ] {
-            assert_eq!(
-                summary_of(sets, nodes, 0),
-                format!("survives the loss of {text}"),
-                "{sets}"
-            );
-        }
-        assert_eq!(summary_of("[[]]", 1, 0), "has no redundancy left");
-        assert_eq!(summary_of("[]", 2, 0), "has no redundancy left");
-    }
-
-    #[test]
-    fn nodes_that_are_down_are_listed_separately() {
-        let text = "survives the loss of any one of 2 and 3; node 1 is down";
-        assert_eq!(summary_of("[[2],[3]]", 3, 1), text);
-        assert_eq!(summary_of("[]", 2, 1), "has no redundancy left; node 1 is down");
-    }
-
     #[test]
     fn remarks_are_reported_per_node() {
         let object = r#"{"cluster":"x","leader":1,"findings":[
-            {"severity":"serious","check":"x","failed":false,"detail":"node 5 is down","fix":"start it"}],"nodes":[
+            {"code":"x","severity":"serious","check":"x","failed":false,"detail":"node 5 is down","fix":"start it"}],"nodes":[
             {"id":3,"role":"learner","part":"learner","reachable":true,"lag":9},
             {"id":4,"role":"learner","part":"learner","reachable":true,"lag":0},
             {"id":5,"role":"absent","part":"learner","reachable":false,"lag":9}]}"#;
@@ -330,8 +235,8 @@ mod tests {
                    `node join` on the new one";
         let status = json!({
             "cluster": "example-team", "leader": 1, "term": 12, "mode": "majority", "level": 17, "copies": 2,
-            "survives": [[2], [3]], "nodes": Vec::from_iter(nodes),
-            "findings": [{"severity": "serious", "check": "x", "failed": false, "detail": "node 5 is down", "fix": fix}],
+            "serves": true, "summary": "survives the loss of any one of 2 and 3; not of node 1; nodes 4 and 5 are down and do not vote", "nodes": Vec::from_iter(nodes),
+            "findings": [{"code": "x", "severity": "serious", "check": "x", "failed": false, "detail": "node 5 is down", "fix": fix}],
         });
         let status = serde_json::from_value(status).unwrap();
         let (fitted, piped) = (text(&status, Some(80)), text(&status, None));
@@ -340,10 +245,5 @@ mod tests {
         assert!(fitted.contains("(process);\n  to node 4: down (process)"), "{fitted}");
         assert!(fitted.split_whitespace().eq(piped.split_whitespace()), "{fitted}");
         assert!(piped.contains(fix), "{piped}");
-    }
-
-    #[test]
-    fn combinations_are_counted() {
-        assert_eq!((combinations(5, 2), combinations(7, 3), combinations(3, 1)), (10, 35, 3));
     }
 }

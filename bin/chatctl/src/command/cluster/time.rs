@@ -5,16 +5,11 @@ use std::io::{self, IsTerminal};
 use chat::limits::SHOWN_TIME_TOLERANCE_US;
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, civil::Date};
-use serde::Deserialize as _;
 
 use super::failover::connect;
 use crate::{
-    Client, ClientError, ClusterStatus, NodeStatus, TimeToConfirm,
-    app::App,
-    args::when,
-    confirm::confirm_yes,
-    fields::{NodeFields, StatusFields, TimeConfirmed},
-    output::visible_line,
+    Client, ClientError, ClusterStatus, TimeConfirmed, TimeToConfirm, app::App, args::when,
+    confirm::confirm_yes, output::visible_line,
 };
 
 #[derive(Args, Debug)]
@@ -27,20 +22,15 @@ pub(crate) struct ConfirmTimeArgs {
     yes: bool,
 }
 
-pub(super) fn has_clock_gap(node: &NodeStatus) -> bool {
-    NodeFields::from(&node.more).clock_gap.is_some()
-}
-
 /// The last line of the status: the cluster's time, and the responding node's clock if that differs.
 pub(super) fn date_line(app: &App, client: &Client, status: &ClusterStatus) -> Option<String> {
     let time: Timestamp = client.cluster_time()?.parse().ok()?;
     let format = |time: Timestamp| app.output.time_with_offset(&time.to_string());
-    let StatusFields { node, clock_difference_s, .. } = StatusFields::from(&status.more);
+    let &ClusterStatus { node, clock_difference_s, .. } = status;
     let clock =
         clock_difference_s.and_then(|it| time.checked_add(SignedDuration::from_secs(it)).ok());
-    let other = node
-        .zip(clock)
-        .map(|(node, clock)| format!(", but the clock of node {node} shows {}", format(clock)));
+    let other =
+        clock.map(|clock| format!(", but the clock of node {node} shows {}", format(clock)));
     Some(format!("\ndate: {}{}", format(time), other.unwrap_or_default()))
 }
 
@@ -48,7 +38,7 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     let client = app.client()?;
     let status = client.cluster().await?;
     let cluster_time = client.cluster_time();
-    let nodes = status.nodes.iter().filter(|it| has_clock_gap(it));
+    let nodes = status.nodes.iter().filter(|it| it.clock_gap.is_some());
     let mut clients: Vec<Client> = nodes.map(|node| connect(client, &status, node)).collect();
     if clients.is_empty() {
         clients.push(client.clone());
@@ -56,32 +46,26 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     let is_checked = args.date.is_some() || !args.yes;
     let mut previews = Vec::new();
     for client in &clients {
-        previews.push(if is_checked { preview(client).await? } else { None });
+        previews.push(if is_checked { Some(client.time_to_confirm().await?) } else { None });
     }
     if let Some(date) = args.date {
-        previews.iter().try_for_each(|it| check_date(app, it.as_ref(), date))?;
+        previews.iter().flatten().try_for_each(|it| check_date(app, it, date))?;
     } else if is_checked && !app.no_input && io::stdin().is_terminal() {
-        previews.iter().for_each(|it| app.output.note(&describe(app, it.as_ref())));
+        previews.iter().flatten().for_each(|it| app.output.note(&describe(app, it)));
         if !confirm_yes("Is that date correct?")? {
             return Err(ClientError::usage("the date was not confirmed; nothing was done"));
         }
     } else {
         // The time of a single node of 0.8.0 follows its clock, so only the gap shows that the two have differed.
-        let trusted = cluster_time.as_deref().filter(|_| !status.nodes.iter().any(has_clock_gap));
+        let trusted = cluster_time
+            .as_deref()
+            .filter(|_| !status.nodes.iter().any(|it| it.clock_gap.is_some()));
         let check = |it| check_unattended(app, it, trusted);
         previews.iter().flatten().try_for_each(check)?;
     }
     for (client, preview) in clients.iter().zip(previews) {
-        let result = match preview {
-            Some(preview) => client.confirm_shown_time(&preview.time).await?,
-            None => client.confirm_time().await?,
-        };
-        let Ok(TimeConfirmed { node: Some(node), confirmed: Some(confirmed), time }) =
-            TimeConfirmed::deserialize(&result)
-        else {
-            let detail = "it does not say whether the date was confirmed".to_owned();
-            return Err(ClientError::Protocol { endpoint: client.preferred().to_string(), detail });
-        };
+        let result = client.confirm_time(preview.as_ref().map(|it| &*it.time)).await?;
+        let TimeConfirmed { node, confirmed, time, .. } = result.clone();
         let time = visible_line(&time);
         let text = if confirmed {
             format!("node {node} now trusts its clock ({time}): retention deletes by that date")
@@ -93,18 +77,8 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     Ok(())
 }
 
-/// Returns the date that the node would confirm, or `None` if it is too old to show that.
-async fn preview(client: &Client) -> Result<Option<TimeToConfirm>, ClientError> {
-    match client.time_to_confirm().await {
-        Err(error) if error.code() == "method_not_allowed" => Ok(None),
-        result => result.map(Some),
-    }
-}
-
-fn describe(app: &App, preview: Option<&TimeToConfirm>) -> String {
-    let Some(TimeToConfirm { node, time, messages, attachments, .. }) = preview else {
-        return "This node is too old to show its date. Confirming permanently deletes what has expired by it.".to_owned();
-    };
+fn describe(app: &App, preview: &TimeToConfirm) -> String {
+    let TimeToConfirm { node, time, messages, attachments, .. } = preview;
     format!(
         "The date on node {node} is {}. Confirming it permanently deletes what has expired by then (messages: \
          {messages}; attachments: {attachments}).",
@@ -113,19 +87,15 @@ fn describe(app: &App, preview: Option<&TimeToConfirm>) -> String {
 }
 
 /// Requires the node's clock to show this day, in the user's time zone.
-fn check_date(app: &App, preview: Option<&TimeToConfirm>, date: Date) -> Result<(), ClientError> {
-    let time = preview.and_then(|it| it.time.parse::<Timestamp>().ok());
-    if time.is_some_and(|time| time.to_zoned_datetime(when::zone()).date() == date) {
+fn check_date(app: &App, preview: &TimeToConfirm, date: Date) -> Result<(), ClientError> {
+    let time = preview.time.parse::<Timestamp>();
+    if time.is_ok_and(|time| time.to_zoned_datetime(when::zone()).date() == date) {
         return Ok(());
     }
     app.output.note(&describe(app, preview));
     Err(ClientError::usage_hint(
         format!("the node does not show the date {date}; nothing was done"),
-        if preview.is_some() {
-            "if that is today's date, correct the node's clock"
-        } else {
-            "check the node's clock on its host, and use --yes instead of --date"
-        },
+        "if that is today's date, correct the node's clock",
     ))
 }
 
@@ -141,7 +111,7 @@ fn check_unattended(
     if agrees || (preview.messages == 0 && preview.attachments == 0) {
         return Ok(());
     }
-    app.output.note(&describe(app, Some(preview)));
+    app.output.note(&describe(app, preview));
     Err(ClientError::usage_hint(
         format!(
             "the clock of node {} has jumped, or differs from the cluster's time; nothing was done",

@@ -81,8 +81,8 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
 /// All nodes have the same state, so one of them checks its rules.
 async fn check_policy(client: &Client) -> Result<(), ClientError> {
     let violations = match client.policy_violations().await {
-        // The user is no admin, or the node is older than 0.6.0.
-        Err(ClientError::Refused { status: 403 | 404, .. }) => Vec::new(),
+        // The user is no admin.
+        Err(ClientError::Refused { status: 403, .. }) => Vec::new(),
         violations => violations?,
     };
     if violations.is_empty() {
@@ -103,13 +103,7 @@ async fn check_policy(client: &Client) -> Result<(), ClientError> {
 
 /// The hash covers only the outcomes of commands, so nodes whose checkpoints differ can have the same one.
 fn check_undisputed(all: &[NodeStatus]) -> Result<(), ClientError> {
-    // An outvoted node of release 0.7.0 reports only a failure.
-    let is_outvoted = |node: &NodeStatus| {
-        let reason = node.more.get("checkpoint_failure").and_then(|it| it["reason"].as_str());
-        reason.is_some_and(|it| it.contains("differs from that of most voters"))
-    };
-    let disputed =
-        all.iter().filter(|node| node.more.contains_key("checkpoint_warning") || is_outvoted(node));
+    let disputed = all.iter().filter(|node| node.more.contains_key("checkpoint_warning"));
     let disputed = Vec::from_iter(disputed.map(|node| node.id));
     if disputed.is_empty() {
         return Ok(());

@@ -6,10 +6,7 @@ use std::path::Path;
 use advice::{Action, Advice, On, PACKAGED_DIR, Site, When};
 
 use super::{CheckResult, Verdict, endpoint_checks};
-use crate::{
-    ClusterStatus, Endpoint, NodeStatus, Probe, app::App, command::cluster::health,
-    fields::StatusFields,
-};
+use crate::{ClusterStatus, Endpoint, NodeStatus, Probe, app::App, command::cluster::health};
 
 /// The cluster's nodes, as far as this account can see them.
 pub(super) struct Members {
@@ -57,7 +54,7 @@ impl Members {
             return lines;
         }
         let member = self.nodes().find(|node| url_of(node).as_ref() == Some(endpoint));
-        let public = self.status.as_ref().and_then(|it| StatusFields::from(&it.more).public);
+        let public = self.status.as_ref().and_then(|it| it.public.as_deref());
         let is_public = public.and_then(|url| url.parse().ok()).as_ref() == Some(endpoint);
         // A proxy that responds with an error is not the remains of a node.
         let is_silent = !matches!(probe.connected, Some(Ok(_)));

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use super::{CheckResult, Verdict};
-use crate::{Client, ClientError, LdapServer};
+use crate::{Client, LdapServer};
 
 pub(super) async fn check(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
     let checks = join_all(nodes.iter().map(|(_, client)| client.check_ldap(None))).await;
@@ -16,8 +16,6 @@ pub(super) async fn check(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
                 configured = Some(client);
                 lines.extend(check.servers.iter().map(|it| server(subject, it)));
             }
-            // An older node has no such route.
-            Err(ClientError::Refused { status: 404, .. }) => {}
             Err(error) if client.recheck_status().await.is_ok_and(|it| it.recheck.is_some()) => {
                 let detail = format!("the directory was not tested: {error}");
                 let line = CheckResult::new("ldap", subject, Verdict::Warn, detail);
@@ -27,7 +25,7 @@ pub(super) async fn check(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
         }
     }
     if let Some(client) = configured
-        && client.team_settings().await.is_ok_and(|it| it.password_login == Some(true))
+        && client.team_settings().await.is_ok_and(|it| it.password_login)
     {
         let detail = "password login is on, so accounts that are not linked to the directory are never checked";
         let line = CheckResult::new("ldap", "cluster", Verdict::Warn, detail.to_owned());

@@ -3,11 +3,7 @@
 use jiff::Timestamp;
 
 use super::{CheckResult, NodeView, Verdict};
-use crate::{
-    ClusterStatus, NodeStatus,
-    command::cluster::links::measurements,
-    fields::{NodeFields, StatusFields},
-};
+use crate::{ClusterStatus, NodeStatus, command::cluster::links::measurements};
 
 pub(super) fn lines(
     status: &ClusterStatus,
@@ -16,9 +12,8 @@ pub(super) fn lines(
 ) -> Vec<CheckResult> {
     let mut lines = Vec::new();
     // Its age matters also beside a finding.
-    let offsite = StatusFields::from(&status.more)
-        .offsite
-        .and_then(|it| it.last_success?.parse::<Timestamp>().ok());
+    let offsite =
+        status.offsite.as_ref().and_then(|it| it.last_success.as_ref()?.parse::<Timestamp>().ok());
     lines.extend(offsite.map(|time| {
         let age = Timestamp::now().duration_since(time).as_mins().max(0);
         let is_overdue = findings.iter().any(|it| it.code.as_deref() == Some("offsite_overdue"));
@@ -37,29 +32,30 @@ pub(super) fn lines(
             lines.extend(detail.map(|it| CheckResult::new(check, subject, Verdict::Pass, it)));
         }
     };
-    let space = status.nodes.iter().find_map(|node| NodeFields::from(&node.more).room);
+    let space = status.nodes.iter().find_map(|node| node.room.as_ref());
     pass("disk", "cluster", space.map(|_| "every running node has enough free space".to_owned()));
-    let mut keys = status.nodes.iter().filter(|node| node.reachable).map(NodeStatus::seal_key);
+    let mut keys =
+        status.nodes.iter().filter(|node| node.reachable).map(|node| node.seal_key.as_deref());
     let key = keys.next().flatten().filter(|first| keys.all(|key| key == Some(*first)));
     pass("seal", "cluster", key.map(|key| format!("every running node has seal key {key}")));
-    let renewal = status.acme().filter(|it| it.issued).map(|it| match it.next_attempt {
+    let renewal = status.acme.clone().filter(|it| it.issued).map(|it| match it.next_attempt {
         Some(time) => format!("{} will be renewed at {time}", it.name),
         None => format!("{} is being renewed", it.name),
     });
     pass("acme", "cluster", renewal);
     for NodeView { subject, status } in views {
-        let expires = StatusFields::from(&status.more).public_certificate.map(|it| it.expires);
+        let expires = status.public_certificate.as_ref().map(|it| &it.expires);
         pass(
             "public",
             subject,
             expires.map(|it| format!("the public certificate expires at {it}")),
         );
-        let last = status.backup().and_then(|it| it.last_success);
+        let last = status.backup.as_ref().and_then(|it| it.last_success.as_ref());
         pass("backup", subject, last.map(|it| format!("the last good backup is from {it}")));
     }
     for node in &status.nodes {
         let subject = format!("node {}", node.id);
-        let ms = NodeFields::from(&node.more).fence.and_then(|it| it.timeout_ms);
+        let ms = node.fence.as_ref().and_then(|it| it.timeout_ms);
         pass("fence", &subject, ms.map(|ms| format!("configured, with a timeout of {ms} ms")));
     }
     lines.extend(status.nodes.iter().filter_map(|node| links(node, findings)));
@@ -71,7 +67,7 @@ fn links(node: &NodeStatus, findings: &[CheckResult]) -> Option<CheckResult> {
     let subject = format!("node {}", node.id);
     let line = CheckResult::new("links", &subject, Verdict::Pass, measurements(node)?);
     let is_slow = findings.iter().any(|it| it.check == "links" && it.subject == subject);
-    if is_slow || node.links().iter().any(|it| !it.up) {
+    if is_slow || node.links.iter().any(|it| !it.up) {
         return Some(CheckResult { verdict: Verdict::Warn, ..line }.fix("see the lines below"));
     }
     Some(line)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 
 use super::{CheckResult, Verdict};
-use crate::{Client, ClusterStatus, Endpoint, NodeStatus, fields::StatusFields};
+use crate::{Client, ClusterStatus, Endpoint, NodeStatus};
 
 /// The limit on requests to a node's URL while other nodes respond there, as they do behind a load balancer.
 const REQUESTS_PER_NODE_MAX: usize = 16;
@@ -36,13 +36,13 @@ async fn collect_with(
 ) -> (Vec<NodeView>, Option<CheckResult>) {
     let running = || status.nodes.iter().filter(|node| node.reachable);
     let mut views = BTreeMap::new();
-    views.extend(responder(status).map(|id| (id, status.clone())));
+    views.insert(status.node, status.clone());
     let mut pending: Vec<_> = running().collect();
     for _ in 0..REQUESTS_PER_NODE_MAX {
         pending.retain(|node| !views.contains_key(&node.id));
         let requests = pending.drain(..).map(async |node| Some((node, request(node).await?)));
         for (node, response) in join_all(requests).await.into_iter().flatten() {
-            views.insert(responder(&response).unwrap_or(node.id), response);
+            views.insert(response.node, response);
             pending.push(node);
         }
     }
@@ -62,7 +62,7 @@ async fn collect_with(
 /// Returns each view's subject, with a client that is connected to that node.
 pub(super) async fn connect<'a>(client: &Client, views: &'a [NodeView]) -> Vec<(&'a str, Client)> {
     let connections = views.iter().map(async |view| {
-        let id = responder(&view.status)?;
+        let id = view.status.node;
         let own = view.status.nodes.iter().find(|node| node.id == id);
         let own = own.and_then(|node| node.client.as_deref()?.parse::<Endpoint>().ok());
         // Its own URL may be unreachable from here, if it has responded through a proxy.
@@ -70,7 +70,7 @@ pub(super) async fn connect<'a>(client: &Client, views: &'a [NodeView]) -> Vec<(
             for _ in 0..REQUESTS_PER_NODE_MAX {
                 let connected = client.reconnect(endpoint).ok()?;
                 match connected.cluster().await {
-                    Ok(status) if responder(&status) == Some(id) => {
+                    Ok(status) if status.node == id => {
                         return Some((&*view.subject, connected));
                     }
                     Ok(_another_node) => {}
@@ -83,11 +83,6 @@ pub(super) async fn connect<'a>(client: &Client, views: &'a [NodeView]) -> Vec<(
     join_all(connections).await.into_iter().flatten().collect()
 }
 
-/// The node that sent a status. Nodes before 0.3.0 do not report it.
-fn responder(status: &ClusterStatus) -> Option<u64> {
-    StatusFields::from(&status.more).node
-}
-
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
@@ -96,7 +91,7 @@ mod tests {
 
     use super::*;
 
-    fn status(responder: Option<u64>) -> ClusterStatus {
+    fn status(responder: u64) -> ClusterStatus {
         let nodes = [1, 2, 3, 4].map(|id| json!({"id": id, "reachable": id < 4}));
         serde_json::from_value(json!({"cluster": "x", "node": responder, "nodes": nodes})).unwrap()
     }
@@ -104,23 +99,21 @@ mod tests {
     #[tokio::test]
     async fn views_are_labeled_by_the_responding_node_and_the_others_are_named() {
         let requests = Cell::new(0);
-        let (views, warning) = collect_with(&status(Some(1)), async |_| {
+        let (views, warning) = collect_with(&status(1), async |_| {
             requests.set(requests.get() + 1);
-            Some(status(Some(3)))
+            Some(status(3))
         })
         .await;
-        let labels: Vec<_> = views.iter().map(|it| (&*it.subject, responder(&it.status))).collect();
-        assert_eq!(labels, [("node 1", Some(1)), ("node 3", Some(3))]);
+        let labels: Vec<_> = views.iter().map(|it| (&*it.subject, it.status.node)).collect();
+        assert_eq!(labels, [("node 1", 1), ("node 3", 3)]);
         assert!(warning.unwrap().detail.ends_with("not checked on node 2"));
         assert_eq!(requests.get(), 1 + REQUESTS_PER_NODE_MAX);
     }
 
     #[tokio::test]
-    async fn dead_urls_leave_the_first_response_and_old_nodes_are_labeled_by_their_url() {
-        let (views, warning) = collect_with(&status(Some(2)), async |_| None).await;
+    async fn dead_urls_leave_the_first_response() {
+        let (views, warning) = collect_with(&status(2), async |_| None).await;
         assert_eq!((views.len(), &*views[0].subject), (1, "node 2"));
         assert!(warning.unwrap().detail.ends_with("node 1, node 3"));
-        let (views, warning) = collect_with(&status(None), async |_| Some(status(None))).await;
-        assert!(views.len() == 3 && warning.is_none());
     }
 }

@@ -60,25 +60,23 @@ pub(super) async fn still_suspended(
         return Ok(Vec::new());
     }
     let people = all_pages(async |after| {
-        retry(async || client.people(None, after, PAGE_ITEMS_MAX).await).await
+        retry(async || client.filter_people(&[], after, PAGE_ITEMS_MAX).await).await
     })
     .await?;
-    let suspended =
-        people.into_iter().filter(|it| it.is_suspended() && active.contains(&it.user.name));
-    Ok(suspended.map(|it| it.user.name).collect())
+    let suspended = people.into_iter().filter(|it| it.suspended && active.contains(&it.name));
+    Ok(suspended.map(|it| it.name).collect())
 }
 
 /// The steps that let the team have guests. There are none if it can have them now.
 pub(super) fn prerequisites(survey: &Survey) -> Vec<&'static str> {
     let settings = &survey.settings;
     let steps = [
-        (!survey.has_guest_role, "upgrade all nodes and run `chatctl cluster release-level`"),
         (
-            settings.basic.registration == Registration::Open,
+            settings.registration == Registration::Open,
             "run `chatctl admin settings --registration invite`",
         ),
         (
-            settings.sso_signup == Some(true) && settings.sso_group.is_none(),
+            settings.sso_signup && settings.sso_group.is_none(),
             "run `chatctl admin settings --sso-group NAME`",
         ),
     ];

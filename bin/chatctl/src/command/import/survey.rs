@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     import::{ConversationKind, free_name},
-    limits::{FILES_MAX, LEVEL_14, LEVEL_15, LEVEL_17, SECOND_US},
+    limits::{FILES_MAX, SECOND_US},
 };
 use importer::plan::{Plan, PlannedConversation};
 
 use super::archive_error;
 use crate::{
     Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, PendingAction, TeamSettings, Usage,
-    app::all_pages, fields::ChannelFields, output::format_size,
+    app::all_pages, output::format_size,
 };
 
 /// An existing public channel with at most this many messages gives its name to an imported one.
@@ -22,12 +22,6 @@ pub(super) const REPLACED_MESSAGES_MAX: u64 = 100;
 pub(super) struct Survey {
     /// The owner who begins or began the import.
     pub(super) owner: String,
-    /// Whether the cluster has the feature level for source ids.
-    pub(super) has_sources: bool,
-    /// Whether it has the feature level for guests.
-    pub(super) has_guest_role: bool,
-    /// Whether it has the feature level for job titles and time zones.
-    pub(super) has_profiles: bool,
     pub(super) settings: TeamSettings,
     pub(super) quota: FileQuota,
     /// The channels that an imported one replaces, by name.
@@ -60,10 +54,10 @@ impl Survey {
         client: &Client,
         plan: &Plan,
         owner: &str,
-        level: Option<u16>,
     ) -> Result<Self, ClientError> {
         let limit = Some(PAGE_ITEMS_MAX);
-        let users = all_pages(async |after| client.users(None, after, limit).await).await?;
+        let users =
+            all_pages(async |after| client.filter_people(&[], after, PAGE_ITEMS_MAX).await).await?;
         let channels = all_pages(async |after| client.channels(None, after, limit).await).await?;
         // A channel that was renamed at the source keeps its name here, even if a new one has taken it there.
         let continued = plan.matches().conversations.iter().flatten();
@@ -76,9 +70,6 @@ impl Survey {
             .collect();
         Ok(Self {
             owner: owner.to_owned(),
-            has_sources: level >= Some(LEVEL_14),
-            has_guest_role: level >= Some(LEVEL_15),
-            has_profiles: level >= Some(LEVEL_17),
             quota: client.file_quota().await?,
             replaced,
             usernames: users.into_iter().map(|user| user.name).collect(),
@@ -218,8 +209,8 @@ fn may_replace(conversation: &PlannedConversation) -> bool {
 }
 
 fn replaceable(channel: &Channel) -> Option<Replaced> {
-    let ChannelFields { last_seq, retention, .. } = (&channel.more).into();
-    let messages = last_seq.filter(|it| *it <= REPLACED_MESSAGES_MAX && !channel.private)?;
+    let &Channel { last_seq, retention, .. } = channel;
+    let messages = Some(last_seq).filter(|it| *it <= REPLACED_MESSAGES_MAX && !channel.private)?;
     Some(Replaced { messages, retention_s: retention })
 }
 

@@ -61,13 +61,8 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Outc
     let Job { mut archive, path, mut plan, survey, downloader, skip_failed_files } = job;
     let client = app.client()?;
     let progress = progress(app, plan.summary().steps, state.next_step);
-    let mut sender = Sender {
-        client,
-        import: state.id,
-        next: state.next_step,
-        has_sources: survey.has_sources,
-        progress: &progress,
-    };
+    let mut sender =
+        Sender { client, import: state.id, next: state.next_step, progress: &progress };
     let (assigned, new_guests) = create(&mut sender, &plan, &survey, state).await?;
     if state.next_step == 0 {
         progress.suspend(|| note_unexpected_names(app, &plan, &survey, &assigned));
@@ -127,7 +122,7 @@ async fn create(
     }
     let new_guests = guests::imported(plan, &survey.owner, state.id, &accounts);
     // A run that resumes later must not undo what an admin has changed since.
-    if survey.has_guest_role && sender.next == accounts.len() as u64 {
+    if sender.next == accounts.len() as u64 {
         guests::admit(client, &new_guests).await?;
     }
     let steps = plan.conversation_steps(state.id, &accounts, |it| survey.replaces(it));
@@ -139,11 +134,7 @@ async fn create(
     let began = state.began.parse::<Timestamp>().ok();
     let began_us = began.and_then(|time| u64::try_from(time.as_microsecond()).ok());
     let began_us = began_us.ok_or_else(|| invalid("the import's start is not a valid time"))?;
-    let earlier = if survey.has_sources {
-        retry(async || client.earlier_imports().await).await?
-    } else {
-        Vec::new()
-    };
+    let earlier = retry(async || client.earlier_imports().await).await?;
     Ok((Assigned { accounts, conversations, began_us, import: state.id, earlier }, new_guests))
 }
 
@@ -155,11 +146,6 @@ async fn set_profiles(
     assigned: &Assigned,
 ) -> Result<Option<String>, ClientError> {
     let profiles = plan.profiles(&assigned.accounts, &survey.owner);
-    if !survey.has_profiles {
-        let note =
-            "note: until the upgrade is finished, job titles and time zones are not imported";
-        return Ok((!profiles.is_empty()).then(|| note.to_owned()));
-    }
     let mut unknown = BTreeSet::new();
     for batch in profiles.chunks(IMPORTED_PROFILES_MAX) {
         unknown.extend(retry(async || client.import_profiles(batch).await).await?);
@@ -218,8 +204,6 @@ struct Sender<'a> {
     import: ImportId,
     /// The number of the first step that is not applied.
     next: u64,
-    /// Whether the cluster takes the origins of steps.
-    has_sources: bool,
     progress: &'a ProgressBar,
 }
 
@@ -234,13 +218,6 @@ impl Sender<'_> {
     }
 
     async fn send(&mut self, steps: &[SourcedStep]) -> Result<(), ClientError> {
-        let plain: Vec<_>;
-        let steps = if self.has_sources {
-            steps
-        } else {
-            plain = steps.iter().map(|(step, _)| (step.clone(), Origin::default())).collect();
-            &plain
-        };
         retry(async || self.client.import_sourced_steps(self.import, self.next, steps).await)
             .await?;
         self.next += steps.len() as u64;

@@ -6,7 +6,6 @@ use super::{ChatState, Load};
 use crate::{
     Channel, Event, EventKind, Message, Target,
     command::{chat::threads::may_start_following, inbox::short_text},
-    fields::{ChannelFields, ConversationFields, FrameFields, ReactionFields},
     output::notes,
 };
 
@@ -21,8 +20,7 @@ impl ChatState {
     }
 
     pub(in crate::command::chat) fn on_event(&mut self, event: &Event) {
-        let (frame, user) =
-            (FrameFields::from(&event.more), event.user.as_deref().unwrap_or_default());
+        let user = event.user.as_deref().unwrap_or_default();
         match (event.kind, &event.message) {
             (EventKind::Message, Some(message)) => self.on_message_event(message),
             (EventKind::Edited, Some(message))
@@ -39,19 +37,21 @@ impl ChatState {
             (EventKind::Deleted, Some(message))
                 if self.is_in_view(&message.conversation, message.seq) =>
             {
-                self.report_deletion(message.id, self.transcript.output.hidden.contains(message));
+                self.report_deletion(message.id, message.hidden);
             }
-            (EventKind::Reaction, _) if self.is_in_view(&frame.conversation, frame.seq) => {
-                let ReactionFields { id, emoji, given, .. } = (&event.more).into();
-                let what = if given { "reacted to" } else { "removed a reaction from" };
+            (EventKind::Reaction, _) if self.is_in_view(&event.conversation, event.seq) => {
+                let Event { id, emoji, given, .. } = event;
+                let what = if *given { "reacted to" } else { "removed a reaction from" };
                 self.transcript.note(&format!("{user} {what} {id}: {emoji}"));
             }
             (EventKind::Member, _) => {
-                self.on_member(&frame.conversation, user, frame.change == "joined");
+                self.on_member(&event.conversation, user, event.change == "joined");
             }
-            (EventKind::Channel, _) => frame.channel.into_iter().for_each(|it| self.on_channel(it)),
+            (EventKind::Channel, _) => {
+                event.channel.clone().into_iter().for_each(|it| self.on_channel(it));
+            }
             (EventKind::Cluster, _) => {
-                let line = self.connection.on_status(frame.node, frame.leader);
+                let line = self.connection.on_status(event.node, event.leader);
                 line.into_iter().for_each(|line| self.transcript.note(&line));
             }
             (EventKind::Account, _) => self.names.remove('@', user),
@@ -62,16 +62,16 @@ impl ChatState {
                 self.threads = None;
             }
             (EventKind::Other, _) => {
-                self.directory.set_preference(&frame.key, &frame.value);
-                if let (Some(threads), Some(is_following)) = (&mut self.threads, frame.following) {
+                self.directory.set_preference(&event.key, &event.value);
+                if let (Some(threads), Some(is_following)) = (&mut self.threads, event.following) {
                     threads.set(
-                        &frame.conversation,
-                        frame.seq,
-                        is_following.then_some(frame.read_upto),
+                        &event.conversation,
+                        event.seq,
+                        is_following.then_some(event.read_upto),
                     );
                 }
                 self.threads.take_if(|it| it.is_overfull());
-                frame.person.into_iter().for_each(|it| self.names.add('@', &it.name));
+                event.person.iter().for_each(|it| self.names.add('@', &it.name));
             }
             _ => {}
         }
@@ -207,25 +207,20 @@ impl ChatState {
     }
 
     fn on_channel(&mut self, channel: Channel) {
-        let (fields, label) =
-            (ConversationFields::from(&channel.more), format!("#{}", channel.name));
-        let Some(id) = fields.id else { return };
-        let ChannelFields { member, archived: is_archived, .. } = (&channel.more).into();
-        if let Some(former) = self.directory.rename(&id, &label) {
+        let (id, label) = (&channel.id, format!("#{}", channel.name));
+        if let Some(former) = self.directory.rename(id, &label) {
             self.names.remove('#', former.trim_start_matches('#'));
             self.threads = None;
         }
         // The members of a new channel or group DM get no `member` event.
-        if member == Some(true) && self.directory.find(&label).is_none() {
+        if channel.member && self.directory.find(&label).is_none() {
             self.directory_load = Load::Wanted;
         }
-        if fields.people.is_none() {
+        if channel.people.is_empty() {
             self.names.add('#', &channel.name);
         }
         let Some(open) = &mut self.open else { return };
-        let Some(before) =
-            open.channel.take_if(|it| ConversationFields::from(&it.more).id == Some(id))
-        else {
+        let Some(before) = open.channel.take_if(|it| it.id == *id) else {
             return;
         };
         if before.name != channel.name {
@@ -236,8 +231,9 @@ impl ChatState {
             self.transcript
                 .plain(&format!("new topic: {}", channel.topic.as_deref().unwrap_or_default()));
         }
-        if is_archived != ChannelFields::from(&before.more).archived {
-            let state = if is_archived { "archived and read-only" } else { "no longer archived" };
+        if channel.archived != before.archived {
+            let state =
+                if channel.archived { "archived and read-only" } else { "no longer archived" };
             self.transcript.notice(&format!("{label} is {state}"));
         }
         open.channel = Some(channel);

@@ -17,7 +17,6 @@ use crate::{
         inbox::display_label,
         messages::still_readable,
     },
-    fields::ChannelFields,
 };
 
 /// Conversations without unread messages that `/inbox` lists.
@@ -107,13 +106,12 @@ impl ChatState {
                 let title = self.directory.title(&message.conversation);
                 self.transcript.note(&format!("changed message {} in {title}", message.id));
             }
-            LineResult::Deleted(deletion) => {
-                let message = &deletion.message;
+            LineResult::Deleted(message) => {
                 if !self.is_in_view(&message.conversation, message.seq) {
-                    self.report_deletion(message.id, deletion.hidden);
+                    self.report_deletion(message.id, message.hidden);
                 }
-                if deletion.hidden {
-                    self.transcript.notice(&still_readable(message));
+                if message.hidden {
+                    self.transcript.notice(&still_readable(&message));
                 }
             }
             LineResult::TeamCommand(reply) => match reply.text {
@@ -259,7 +257,8 @@ impl ChatState {
         let topic = topic.map_or(String::new(), |topic| format!(": {topic}"));
         self.transcript.blank_line();
         self.transcript.heading(&format!("{}{topic}", directory.title(&label)));
-        let fields = channel.as_ref().map(|it| ChannelFields::from(&it.more)).unwrap_or_default();
+        let (is_archived, is_member) =
+            channel.as_ref().map_or((false, true), |it| (it.archived, it.member));
         let open = OpenConversation::new(target, channel, directory.find(&label), &mut page);
         let is_unread = |it: &&Message| it.seq > open.read_upto && it.author != self.me;
         let first_unread = page.items.iter().find(is_unread).map(|it| it.seq);
@@ -276,9 +275,9 @@ impl ChatState {
             self.transcript.note("no messages yet");
         }
         self.report_unread_before();
-        if fields.archived {
+        if is_archived {
             self.transcript.notice(&format!("{label} is archived and read-only"));
-        } else if fields.member == Some(false) {
+        } else if !is_member {
             self.transcript.notice("you are not a member: /join to write and to get new messages");
         }
     }

@@ -78,9 +78,6 @@ fn usable(response: Result<BodyDigest, ClientError>, after: u64) -> Result<BodyD
         Err(ClientError::Refused { status: 403, .. }) => {
             Err(Bodies::Skipped("only owners and admins can compare them"))
         }
-        Err(ClientError::Refused { status: 404, .. }) => {
-            Err(Bodies::Skipped("a node runs a version before 0.3.0"))
-        }
         Err(ClientError::Unavailable { detail }) => Err(Bodies::Failed(detail)),
         Err(error) => Err(Bodies::Failed(error.to_string())),
     }

@@ -141,8 +141,7 @@ mod tests {
     fn the_resume_command_is_shell_quoted() {
         let id = Uuid::from_u128(7);
         let again = |words: &[&str]| resume_command(words.iter().map(OsString::from), id);
-        let wanted =
-            format!("./chatctl -o json send '#y' --lines --request-id {id} --ca 'it'\\''s'");
+        let wanted = format!("./chatctl -o json send '#y' --lines --request-id {id} --ca \"it's\"");
         assert_eq!(
             again(&["./chatctl", "-o", "json", "send", "#y", "--lines", "--ca", "it's"]),
             wanted
