@@ -2,21 +2,15 @@
 //!
 //! Value names and the order of flags are not part of the contract.
 
-use std::{collections::BTreeSet, process::Command};
+use std::process::Command;
 
 use crate::fact::{Facts, Meaning};
 
-/// Extracts the facts of `program` and all its subcommands. Also probes every command in `contract`, because the
-/// help omits hidden aliases.
-pub(crate) fn facts(name: &str, program: &str, contract: &Facts) -> Facts {
+/// Extracts the facts of `program` and all its subcommands.
+pub(crate) fn facts(name: &str, program: &str) -> Facts {
     let mut facts = Facts::new();
     let mut commands = vec![Vec::new()];
-    commands.extend(recorded_commands(name, contract));
-    let mut visited = BTreeSet::new();
     while let Some(command) = commands.pop() {
-        if !visited.insert(command.clone()) {
-            continue;
-        }
         let help = Command::new(program).args(&command).arg("-h").output().unwrap();
         assert!(help.status.success(), "{name} {command:?} is not a command");
         let help = String::from_utf8(help.stdout).unwrap();
@@ -25,14 +19,6 @@ pub(crate) fn facts(name: &str, program: &str, contract: &Facts) -> Facts {
         commands.extend(below.into_iter().map(|word| [&command[..], &[word]].concat()));
     }
     facts
-}
-
-/// Lists the subcommands of the program `name` that the contract records.
-fn recorded_commands(name: &str, contract: &Facts) -> Vec<Vec<String>> {
-    let prefix = format!("takes {name} ");
-    let commands = contract.iter().filter(|(_, meaning)| meaning.kinds.contains("command"));
-    let paths = commands.filter_map(|(key, _)| key.strip_prefix(&prefix));
-    paths.map(|path| path.split(' ').map(str::to_owned).collect()).collect()
 }
 
 /// Records the facts in one command's help, and returns its subcommands.

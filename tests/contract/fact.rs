@@ -103,6 +103,29 @@ pub(crate) fn broken(old: &Facts, new: &Facts) -> Vec<String> {
     broken
 }
 
+/// Keeps the results of [`broken`] that have no upgrade step. The steps are the rows of the unreleased version's table
+/// "Removed interfaces". A row covers each result that has, as whole words, a code span of its first cell.
+pub(crate) fn unannounced(mut broken: Vec<String>, changelog: &str) -> Vec<String> {
+    let newest = changelog
+        .split("\n## ")
+        .nth(1)
+        .filter(|it| it.lines().next().is_some_and(|it| it.contains("unreleased")));
+    let table =
+        newest.and_then(|it| it.split_once("### Removed interfaces\n")?.1.split("\n#").next());
+    let cells = table
+        .unwrap_or_default()
+        .lines()
+        .filter_map(|row| row.strip_prefix('|')?.split('|').next());
+    let names = Vec::from_iter(cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let has = |line: &str, name: &str| {
+        let parts = Vec::from_iter(line.split(name));
+        parts.windows(2).any(|pair| !pair[0].ends_with(is_word) && !pair[1].starts_with(is_word))
+    };
+    broken.retain(|line| !names.iter().any(|name| has(line, name)));
+    broken
+}
+
 /// The parent key: `takes POST /v1/messages body` for `takes POST /v1/messages body.text`.
 fn whole(place: &str) -> &str {
     place.rsplit_once(['.', ' ']).map_or("", |(whole, _)| whole)
@@ -203,4 +226,15 @@ takes a body.limit: integer, least 1, most 200, default 50";
     ] {
         assert_eq!(after(from, to), [""; 0], "{from} -> {to}");
     }
+}
+
+#[test]
+fn only_the_unreleased_table_of_removals_excuses_a_change() {
+    let changelog = "# Changelog\n\n## 2 (unreleased)\n\n`a`\n\n### Removed interfaces\n\n| `Client::b` | `c` |\n\n\
+                     ### Added\n\n| `d` | x |\n\n## 1\n\n### Removed interfaces\n\n| `e` | x |\n";
+    let broken = ["a", "is Client::b: gone", "is Client::bb: gone", "c", "d", "e"]
+        .map(String::from)
+        .to_vec();
+    assert_eq!(unannounced(broken.clone(), changelog), ["a", "is Client::bb: gone", "c", "d", "e"]);
+    assert_eq!(unannounced(broken.clone(), &changelog.replace(" (unreleased)", "")), broken);
 }

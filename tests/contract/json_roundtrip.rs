@@ -4,10 +4,10 @@
 mod frames;
 
 use axum::{Json, Router, routing::post};
-use chatctl::{
+use holdfast_client::{
     AccountEmail, AccountSecurity, ApiToken, Attachment, Audited, Bot, Channel, ClusterStatus,
     CollapsedHistory, CommandReply, Conversation, EmailStatus, Found, History, Hook, Invitation,
-    Login, LoginResponse, Me, Mention, Message, Outgoing, Page, Person, PushDevice, RecheckStatus,
+    Login, LoginResponse, Me, Mention, Message, Outgoing, Page, PushDevice, RecheckStatus,
     RecoveryCodes, ResetLink, SigningSecret, SlashCommand, StateHash, Target, TeamEmoji,
     TeamSettings, Thread, TotpEnrollment, Usage, User,
 };
@@ -40,7 +40,7 @@ async fn core_responses_round_trip() {
     reader.reads::<Page<User>>("/v1/users").await;
     reader.reads::<Page<Channel>>("/v1/channels").await;
     reader.reads::<Channel>("/v1/channels/general").await;
-    reader.reads::<Page<Person>>("/v1/channels/general/members").await;
+    reader.reads::<Page<User>>("/v1/channels/general/members").await;
     reader.reads::<History>("/v1/channels/general/messages").await;
     reader.reads::<Message>(&format!("/v1/messages/{}", first.id)).await;
     reader.reads::<Page<Conversation>>("/v1/conversations").await;
@@ -52,7 +52,7 @@ async fn core_responses_round_trip() {
 async fn team_responses_round_trip() {
     let (cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     // The client library waits for the feature level; the plain requests below would not.
-    owner.make_invite(None, None, &[]).await.unwrap();
+    owner.create_invite(&holdfast_client::InviteTerms::default()).await.unwrap();
     let reader = Reader(cluster.api_as(&owner, 1));
 
     let bob = json!({"name": "bob", "password": PASSWORD});
@@ -61,7 +61,7 @@ async fn team_responses_round_trip() {
             cluster.api(1).request_with(&format!("POST {path}"), &bob, Some(Uuid::now_v7()));
         let json = answer(request).await;
         // The library does not serialize this type, because it holds a token.
-        let LoginResponse { user, token, expires, unread } = read(path, &json);
+        let LoginResponse { user, token, expires, unread, .. } = read(path, &json);
         let response = json!({"user": user, "token": token, "expires": expires, "unread": unread});
         same(path, &json, &response);
     }
@@ -148,7 +148,7 @@ async fn bot_responses_round_trip() {
     reader.lists::<SlashCommand>("/v1/commands").await;
     reader.lists::<ApiToken>("/v1/tokens").await;
     reader.lists::<Hook>("/v1/hooks").await;
-    reader.lists::<Person>("/v1/users").await;
+    reader.lists::<User>("/v1/users").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
     eventually("the webhook has a result", async || {
         let bots: Page<Bot> = reader.reads("/v1/bots").await;
@@ -231,8 +231,7 @@ fn read<T: DeserializeOwned>(place: &str, json: &Value) -> T {
 fn same(place: &str, json: &Value, read: &Value) {
     match (json, read) {
         (Value::Object(json), Value::Object(read)) => {
-            // The released struct `Message` is exhaustive, so it cannot gain this field.
-            for (key, value) in json.iter().filter(|(key, _)| *key != "last_reply_seq") {
+            for (key, value) in json {
                 let place = format!("{place} {key}");
                 same(&place, value, read.get(key).unwrap_or_else(|| panic!("{place} was dropped")));
             }

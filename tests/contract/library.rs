@@ -1,37 +1,19 @@
 //! Contract of the public API of `wal`, the replicated log and the client library: function signatures, fields and variants. Parsed
 //! from the sources, as formatted by `cargo xfmt`.
 //!
-//! Parameter names and file locations are not part of the contract. A type that `lib.rs` exports with
-//! `pub use path::New as Old;` is recorded under its old name. `pub use module::*;` exports that module's public
-//! items, and `pub use other_crate::*;` the whole API of that crate.
+//! Parameter names and file locations are not part of the contract. `pub use module::*;` exports that module's public
+//! items.
 
 mod exhaustive;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
-};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use crate::fact::{Facts, Meaning};
-
-/// Extracts the public API of `chatctl`, the crate in this directory. It includes the client library's API only as
-/// long as `chatctl` re-exports all of it.
-pub(crate) fn chatctl_facts(dir: &Path) -> Facts {
-    let root = fs::read_to_string(dir.join("src/lib.rs")).unwrap();
-    let mut all = Facts::new();
-    if root.lines().any(|line| line == "pub use holdfast_client::*;") {
-        all.extend(facts("chatctl", &dir.join("client/src")));
-    }
-    all.extend(facts("chatctl", &dir.join("src")));
-    all
-}
 
 /// Extracts the public API of the crate in this directory.
 pub(crate) fn facts(name: &str, dir: &Path) -> Facts {
     let root = fs::read_to_string(dir.join("lib.rs")).unwrap();
-    let (mut exported, aliases) = (exported(&root), aliases(&root));
-    // A glob of another crate has no file here.
+    let mut exported = exported(&root);
     let modules =
         globs(&root).filter_map(|module| fs::read_to_string(dir.join(format!("{module}.rs"))).ok());
     exported.extend(modules.flat_map(|source| public_names(&source)));
@@ -42,7 +24,7 @@ pub(crate) fn facts(name: &str, dir: &Path) -> Facts {
             if path.is_dir() {
                 dirs.push(path);
             } else if path.extension().is_some_and(|kind| kind == "rs") {
-                let source = with_old_names(&fs::read_to_string(path).unwrap(), &aliases);
+                let source = fs::read_to_string(path).unwrap();
                 exhaustive::describe(name, &source, &exported, &mut facts);
                 describe(name, &source, &exported, &mut facts);
             }
@@ -72,29 +54,6 @@ fn public_names(source: &str) -> BTreeSet<String> {
         rest.split(|c: char| !c.is_alphanumeric() && c != '_').next()
     });
     items.map(str::to_owned).chain(exported(source)).collect()
-}
-
-/// Maps each renamed type to its old name, from `pub use path::New as Old;`.
-fn aliases(text: &str) -> BTreeMap<String, String> {
-    let uses = text.split("pub use ").skip(1).filter_map(|rest| rest.split(';').next());
-    let items = uses.flat_map(|list| list.split([',', '{', '}']));
-    let pairs = items.filter_map(|item| {
-        let (path, old) = item.split_once(" as ")?;
-        Some((path.rsplit("::").next()?.trim().to_owned(), old.trim().to_owned()))
-    });
-    pairs.collect()
-}
-
-/// Replaces every whole-word occurrence of a renamed type by its old name.
-fn with_old_names(source: &str, aliases: &BTreeMap<String, String>) -> String {
-    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
-    let mut result = String::with_capacity(source.len());
-    for token in source.split_inclusive(is_separator) {
-        let (word, separator) = token.split_at(token.trim_end_matches(is_separator).len());
-        result.push_str(aliases.get(word).map_or(word, String::as_str));
-        result.push_str(separator);
-    }
-    result
 }
 
 fn describe(name: &str, text: &str, exported: &BTreeSet<String>, facts: &mut Facts) {
@@ -289,34 +248,4 @@ fn a_glob_exports_only_the_public_items_of_its_module() {
     );
     assert!(["Reexported", "Pin", "parse_pin"].iter().all(|name| names.contains(*name)));
     assert!(!names.contains("Internal") && !names.contains("Private"));
-}
-
-#[test]
-fn renamed_types_are_recorded_under_their_old_names() {
-    const ROOT: &str = "\
-pub use log::{Filter, Log, Summary};
-pub use log::Filter as Sieve;
-pub use log::{Summary as Backed};
-";
-    const SOURCE: &str = "\
-pub struct Filter {
-    pub summary: Option<Summary>,
-    pub kind: FilterKind,
-}
-
-impl Log {
-    pub fn compact(&self, filter: Filter) -> Vec<Summary> {
-    }
-}
-";
-    let mut facts = Facts::new();
-    describe("wal", &with_old_names(SOURCE, &aliases(ROOT)), &exported(ROOT), &mut facts);
-    assert_eq!(
-        crate::fact::written(&facts),
-        "\
-is wal Log::compact: (&self, Sieve) -> Vec<Backed>
-is wal Sieve.kind: FilterKind
-is wal Sieve.summary: Option<Backed>
-"
-    );
 }

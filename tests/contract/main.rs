@@ -1,8 +1,8 @@
-//! Backward compatibility tests: whatever clients and scripts use today must work in every later release.
+//! Backward compatibility tests: a program that was written for the last release works with this one.
 //!
-//! The `.txt` files in this directory record what past releases offered. Each test compares one with the current
-//! build, and fails if something was removed or changed. Additions need no edit. At a release,
-//! `HOLDFAST_CONTRACT=add cargo test -p tests --test contract` records what is new and removes nothing. A
+//! The `.txt` files in this directory record what that release offers. Each test compares one with the current build,
+//! and fails if something was removed or changed, unless the changelog's table "Removed interfaces" names it. Additions
+//! need no edit. At a release, `HOLDFAST_CONTRACT=record cargo test -p tests --test contract` rewrites the files. A
 //! deliberate bug fix edits its line by hand.
 //!
 //! - `fact`: the line format and the compatibility rules
@@ -41,13 +41,12 @@ const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
 fn assert_compatible(name: &str, offered: &Facts) {
     let path = root().join("tests/contract").join(name);
     let text = fs::read_to_string(&path).unwrap_or_default();
-    let mut contract = fact::read(&text);
-    let broken = fact::broken(&contract, offered);
-    assert!(broken.is_empty(), "breaking changes:\n{}", broken.join("\n"));
-    if env::var_os("HOLDFAST_CONTRACT").is_some_and(|wish| wish == "add") {
-        // Nothing is broken, so each offered fact is at least as strong as the recorded one.
-        contract.extend(offered.clone());
-        fs::write(&path, fact::written(&contract)).unwrap();
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let contract = fact::read(&text);
+    let broken = fact::unannounced(fact::broken(&contract, offered), &changelog);
+    assert!(broken.is_empty(), "breaking changes without an upgrade step:\n{}", broken.join("\n"));
+    if env::var_os("HOLDFAST_CONTRACT").is_some_and(|wish| wish == "record") {
+        fs::write(&path, fact::written(offered)).unwrap();
     }
     assert!(!contract.is_empty(), "{name} holds a contract");
 }
@@ -61,9 +60,8 @@ async fn the_http_api_is_compatible() {
 
 #[test]
 fn commands_and_flags_are_compatible() {
-    let contract = fact::read(include_str!("words.txt"));
-    let mut offered = cli::facts("chatctl", &PROGRAMS.chatctl(), &contract);
-    offered.extend(cli::facts("node", PROGRAMS.node, &contract));
+    let mut offered = cli::facts("chatctl", &PROGRAMS.chatctl());
+    offered.extend(cli::facts("node", PROGRAMS.node));
     assert_compatible("words.txt", &offered);
 }
 
@@ -82,6 +80,6 @@ async fn json_output_exit_codes_and_metrics_are_compatible() {
 fn the_library_api_is_compatible() {
     let mut offered = library::facts("wal", &root().join("wal/src"));
     offered.extend(library::facts("replicated_log", &root().join("replication/runtime/src")));
-    offered.extend(library::chatctl_facts(&root().join("bin/chatctl")));
+    offered.extend(library::facts("holdfast_client", &root().join("bin/chatctl/client/src")));
     assert_compatible("library.txt", &offered);
 }

@@ -11,6 +11,7 @@ use tidy::{files, manual, paths, root};
 
 mod checks;
 mod layers;
+mod levels;
 mod links;
 mod stray_files;
 mod tiers;

@@ -4,8 +4,8 @@
 
 use std::{collections::BTreeSet, fs};
 
-use chatctl::{Channel, Client, ClusterStatus, Event, EventKind, Target};
 use futures_util::{SinkExt as _, StreamExt as _};
+use holdfast_client::{Channel, Client, ClusterStatus, Event, EventKind, Target};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, PASSWORD, eventually};
@@ -62,7 +62,7 @@ async fn every_frame_round_trips() {
     subscriber.read_until("account").await;
     post_link(&owner, &general, &mut subscriber).await;
     subscriber.read_until("previews").await;
-    owner.delete_channel("random").await.unwrap();
+    owner.delete_channel("random", None).await.unwrap();
     owner.add_emoji("ship", upload_image(&cluster, &owner).await).await.unwrap();
     owner.set_preference("quiet", "22:00-07:00").await.unwrap();
     owner.change_channel("general", json!({"retention": 5})).await.unwrap();
@@ -239,7 +239,7 @@ fn assert_round_trip(name: &str, frame: &Value) {
 
 /// Serializes a frame as the client library parsed it.
 fn understood(event: Event) -> Value {
-    let Event { kind, cursor, message, user, erased, request_id, error, retry, more: _ } = event;
+    let Event { kind, cursor, message, user, erased, request_id, error, retry, .. } = event;
     let kind = (kind != EventKind::Other).then(|| format!("{kind:?}").to_lowercase());
     json!({
         "type": kind,

@@ -46,10 +46,10 @@ impl Recorder {
         self.run("alice", "channel rename", &["draft", "project"]);
         self.run("alice", "channel topic", &["project", "plans"]);
         self.run("alice", "channel retention", &["project", "30d"]);
-        self.run("alice", "channel newcomers", &["project"]);
-        self.run("alice", "channel newcomers", &["project", "--undo"]);
+        self.run("alice", "channel default", &["project"]);
+        self.run("alice", "channel default", &["project", "--undo"]);
         self.run("bob", "channel join", &["project"]);
-        self.run("alice", "channel runner", &["project", "@bob"]);
+        self.run("alice", "channel moderator", &["project", "@bob"]);
         self.run("alice", "channel members", &["project"]);
         let sent = self.run("bob", "send", &["#project", "off topic"]);
         self.run("alice", "delete --everyone", &[text(&sent["id"])]);
