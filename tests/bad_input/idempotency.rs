@@ -5,7 +5,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use chatctl::{ClientError, Outgoing};
+use holdfast_client::{ClientError, Outgoing};
 use serde_json::{Value, json};
 use tests::{cluster::PASSWORD, delivery::full_history, workload::cluster_with_channel};
 use uuid::{Builder, Uuid};

@@ -1,6 +1,6 @@
 //! Even with `log.level = "trace"`, the node's log contains no message bodies or credentials.
 
-use chatctl::{Client, Target as To};
+use holdfast_client::{Client, Target as To};
 use serde_json::json;
 use tests::{
     cluster::{Cluster, PASSWORD},

@@ -1,6 +1,6 @@
 //! The web client on a distant link, and in front of a node that is cut off.
 
-use chatctl::Client;
+use holdfast_client::Client;
 use serde_json::Value;
 use tests::{
     browser::run_scenario, cluster::Cluster, relay::Conditions, wan::Wan, workload::set_up_channel,

@@ -52,7 +52,10 @@ async fn tokens_are_logged_while_one_node_has_no_seal_key() {
     std::fs::remove_file(cluster.node_dir(3).join("seal.key")).unwrap();
     cluster.spawn(3);
     status_where(&cluster.client_with(&[1], owner.token()), "node 3 reports no key", |status| {
-        status.nodes.iter().any(|node| node.id == 3 && node.reachable && node.seal_key().is_none())
+        status
+            .nodes
+            .iter()
+            .any(|node| node.id == 3 && node.reachable && node.seal_key.as_deref().is_none())
     })
     .await;
     cluster.ready(3).await;

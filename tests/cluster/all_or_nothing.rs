@@ -1,6 +1,7 @@
 //! Requests with several changes on real nodes: through `chatctl`, an upgrade, and the death of the leader.
 
-use chat::limits::{LEVEL_16, LEVEL_17};
+use chat::limits::NEWEST_LEVEL;
+use engine::feature_level::FLOOR_LEVEL;
 use serde_json::json;
 use tests::operator_cli::status_where;
 
@@ -8,10 +9,10 @@ use crate::level_hold::{cluster_at, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_command_changes_nothing_before_and_after_the_upgrade() {
-    let (mut cluster, owner, cli) = cluster_at(1, LEVEL_16).await;
+    let (mut cluster, owner, cli) = cluster_at(1, FLOOR_LEVEL).await;
     cluster.client(&[1]).register("gus", tests::cluster::PASSWORD, None).await.unwrap();
     cli.expect(0, &["admin", "settings", "--registration", "invite"]);
-    for (level, hours) in [(LEVEL_16, "off"), (LEVEL_17, "22:00-07:00")] {
+    for (level, hours) in [(FLOOR_LEVEL, "off"), (NEWEST_LEVEL, "22:00-07:00")] {
         cluster.kill(1);
         start(&mut cluster, &[1], level).await;
         status_where(&owner, "the level applies", |status| status.level == Some(level)).await;
@@ -27,7 +28,7 @@ async fn a_refused_command_changes_nothing_before_and_after_the_upgrade() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_reader_sees_half_of_a_request_while_the_leader_dies() {
     const REQUESTS: u64 = 60;
-    let (mut cluster, owner, _) = cluster_at(3, LEVEL_17).await;
+    let (mut cluster, owner, _) = cluster_at(3, NEWEST_LEVEL).await;
     let (mut leader, writer) = (Some(cluster.leader(&owner).await), owner.clone());
     let writes = tokio::spawn(async move {
         for number in 1..=REQUESTS {
@@ -37,8 +38,8 @@ async fn no_reader_sees_half_of_a_request_while_the_leader_dies() {
     });
     while !writes.is_finished() {
         let settings = owner.team_settings().await.unwrap();
-        let Ok(number) = settings.name.unwrap().parse::<u64>() else { continue };
-        assert_eq!(settings.basic.erase_within, number * 3_600);
+        let Ok(number) = settings.name.parse::<u64>() else { continue };
+        assert_eq!(settings.erase_within, number * 3_600);
         if let Some(leader) = leader.take() {
             cluster.kill(leader);
         }
@@ -53,7 +54,7 @@ async fn no_reader_sees_half_of_a_request_while_the_leader_dies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failover_settings_change_together() {
-    let (_cluster, owner, _) = cluster_at(1, LEVEL_17).await;
+    let (_cluster, owner, _) = cluster_at(1, NEWEST_LEVEL).await;
     let before = owner.set_cluster(json!({"dead_after_ms": 6_000})).await.unwrap();
     let change = json!({"dead_after_ms": 7_000, "solo_after_ms": 900, "auto_shrink": false});
     let index = owner.set_cluster(change.clone()).await.unwrap();

@@ -2,7 +2,7 @@
 
 use std::{fs, net::TcpListener, path::Path, process::Command};
 
-use chatctl::{Client, HistoryQuery};
+use holdfast_client::{Client, HistoryQuery};
 use memchr::memmem;
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::{fs, process::Command};
 
 use chat::limits::TEXT_BYTES_MAX;
-use chatctl::{Client, ClusterStatus};
+use holdfast_client::{Client, ClusterStatus};
 use tests::{
     backups::{await_backups, await_error, await_status, backups, incremental_schedule, schedule},
     cluster::{Cluster, FATAL_NAME, eventually, load_fault::LOAD_FAULT_VAR},

@@ -3,7 +3,8 @@
 
 use std::fs;
 
-use chat::limits::{LEVEL_9, NEWEST_LEVEL};
+use chat::limits::NEWEST_LEVEL;
+use engine::feature_level::FLOOR_LEVEL;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, PASSWORD, eventually};
 use uuid::Uuid;
@@ -16,11 +17,11 @@ use crate::{
 /// A threshold at which a few long messages trigger a checkpoint.
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\n";
 
-/// Starts three nodes at the previous feature level and upgrades them. A login is retried across the upgrade.
+/// Starts three nodes below the floor and upgrades them. A login is retried across the upgrade.
 async fn upgraded_cluster() -> Cluster {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     cluster.configure(SMALL);
-    cluster.set_feature_level(3, LEVEL_9 - 1);
+    cluster.set_feature_level(3, FLOOR_LEVEL - 1);
     cluster.spawn_all().await;
     let ann = cluster.client(&[1]);
     ann.register("ann", PASSWORD, None).await.unwrap();

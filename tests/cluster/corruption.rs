@@ -4,7 +4,7 @@
 use std::{fs, os::unix::fs::FileExt as _, process::Command};
 
 use chat::limits::TEXT_BYTES_MAX;
-use chatctl::Client;
+use holdfast_client::Client;
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},

@@ -51,7 +51,7 @@ async fn a_node_with_blocked_udp_passes_its_clients_on_and_names_the_cause() {
     assert_eq!(posted.unwrap().status(), StatusCode::OK);
 
     let own =
-        status_where(&wan.client(1), "node 1 knows the cause", |it| it.problems().len() == 2).await;
+        status_where(&wan.client(1), "node 1 knows the cause", |it| it.problems.len() == 2).await;
     assert!(summary(&own).contains("this node cannot reach nodes 2 or 3"), "{own:?}");
     let ready = wan.cluster.http().get(format!("{}/readyz", wan.cluster.url(1))).send().await;
     assert_eq!(
@@ -60,7 +60,7 @@ async fn a_node_with_blocked_udp_passes_its_clients_on_and_names_the_cause() {
         "its own address shows the node itself"
     );
     for other in [2, 3] {
-        status_where(&wan.client(other), "the others know it too", |it| !it.problems().is_empty())
+        status_where(&wan.client(other), "the others know it too", |it| !it.problems.is_empty())
             .await;
     }
     let report = cli.expect(1, &["doctor"]);
@@ -93,8 +93,8 @@ async fn a_node_without_its_link_to_the_leader_passes_its_clients_on() {
     wan.relay.set_between(cut, &[leader], Conditions::CUT);
     let http = wan.pinned_client(cut, 1);
     wan.wait_until_served_by(&http, &[leader, third]).await;
-    let has_only = |status: &chatctl::ClusterStatus, cause| {
-        status.problems().iter().map(|it| &it.cause).eq([cause])
+    let has_only = |status: &holdfast_client::ClusterStatus, cause| {
+        status.problems.iter().map(|it| &it.cause).eq([cause])
     };
     status_where(&wan.client(third), "the link is named", |it| {
         has_only(it, "link") && it.survives == [[leader]] && it.mode == "armed"

@@ -31,13 +31,13 @@ pub(crate) fn restore_snapshot(cluster: &Cluster, id: u64, snapshot: &Path) {
     copy(snapshot, &data);
 }
 
-async fn send_numbered(owner: &chatctl::Client, from: usize, to: usize) {
+async fn send_numbered(owner: &holdfast_client::Client, from: usize, to: usize) {
     for number in from..to {
         owner.send(&outgoing(general(), number.to_string())).await.unwrap();
     }
 }
 
-async fn assert_all_present(cluster: &Cluster, owner: &chatctl::Client, count: usize) {
+async fn assert_all_present(cluster: &Cluster, owner: &holdfast_client::Client, count: usize) {
     cluster.converged(owner).await;
     for id in cluster.ids() {
         let reader = cluster.client_with(&[id], owner.token());

@@ -1,6 +1,6 @@
 //! A node whose state differs from the others', as docs/operations/checkpoints.md describes.
 
-use chatctl::Client;
+use holdfast_client::Client;
 use tests::{
     cluster::{Cluster, eventually, load_fault::DAMAGING_TOPIC},
     delivery::full_history,

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::Client;
+use holdfast_client::Client;
 use serde_json::json;
 use tests::{
     api::ApiResponse,

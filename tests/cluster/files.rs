@@ -8,7 +8,7 @@ use std::{
 };
 
 use chat::limits::CHUNK_BYTES_MAX;
-use chatctl::Client;
+use holdfast_client::Client;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tests::{
@@ -208,7 +208,10 @@ async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
     }
     let deleted = uploader.post("#general", "a", &[&ids[0]]).await;
     uploader.post("#general", "b", &[&ids[2]]).await;
-    owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await.unwrap();
+    owner
+        .change_team_settings(serde_json::json!({"erase_within": ERASE_WITHIN.as_secs()}))
+        .await
+        .unwrap();
     let gone = deleted["id"].as_str().unwrap().parse().unwrap();
     let deleted_at = Instant::now();
     owner.delete(gone).await.unwrap();

@@ -27,8 +27,8 @@ async fn every_node_lists_the_findings_of_another_until_that_is_down() {
     let codes = ["certificate_expiring", "backup_failed", "config_drift", "node_down"];
     let lists = async |expected: [bool; 4]| {
         status_where(&node_1, "node 1 has the findings", |status| {
-            let found = status.findings().unwrap();
-            codes.map(|code| found.iter().any(|it| it.code.as_deref() == Some(code))) == expected
+            let found = &status.findings;
+            codes.map(|code| found.iter().any(|it| it.code == code)) == expected
         })
         .await;
     };

@@ -3,7 +3,7 @@
 use std::{fs, io::Read as _, sync::Arc};
 
 use chat::messages::UNREADABLE_TEXT;
-use chatctl::Client;
+use holdfast_client::Client;
 use memchr::memmem;
 use serde_json::{Value, json};
 use tests::{

@@ -9,8 +9,8 @@ use std::{
     sync::Arc,
 };
 
-use chatctl::{Client, ClusterStatus};
 use election::Index;
+use holdfast_client::{Client, ClusterStatus};
 use replication::{
     CheckpointHeader, Committed, EpochId, LINEAGE_LEVEL, Transfer, TransferStep, read_chunks,
     serve_transfer,
@@ -68,8 +68,7 @@ fn node_command(cluster: &Cluster, id: u64, arguments: &[&str]) -> Output {
 }
 
 fn forked_nodes(status: &ClusterStatus) -> Vec<u64> {
-    let forks = status.more.get("forks").and_then(Value::as_array).into_iter().flatten();
-    forks.map(|fork| fork["node"].as_u64().unwrap()).collect()
+    status.forks.iter().map(|fork| fork.node).collect()
 }
 
 /// Starts three nodes at this feature level and kills the leader. Returns once the other two are in quorum mode

@@ -5,10 +5,10 @@ use std::fs;
 use chat::{
     AccountId, ConversationId,
     import::{ConversationKind, ImportId, NewAccount, NewConversation, NewMessage, Step},
-    limits::{DAY_US, LEVEL_13},
+    limits::DAY_US,
     profiles::about::SetAbout,
 };
-use chatctl::{Client, ClientError, EventKind, SearchQuery, Target};
+use holdfast_client::{Client, ClientError, EventKind, SearchQuery, Target};
 use memchr::memmem;
 use serde_json::{Value, json};
 use tests::{
@@ -16,7 +16,7 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     oidc_provider::OidcProvider,
-    operator_cli::{Cli, status_where},
+    operator_cli::Cli,
     workload::outgoing,
 };
 
@@ -46,13 +46,12 @@ impl Import {
 
     /// Begins or resumes an import into `#history`, which has every account as a member.
     async fn begin(owner: &Client) -> Self {
-        status_where(owner, "imports are supported", |it| it.level >= Some(LEVEL_13)).await;
         let id = owner.begin_import(DIGEST).await.unwrap().id;
         let accounts = PEOPLE.into_iter().chain(EXISTING).map(|name| {
             let merge = EXISTING.contains(&name);
             Step::Account(NewAccount { name: name.into(), merge, ..NewAccount::default() })
         });
-        owner.import_steps(id, 0, &accounts.collect::<Vec<_>>()).await.unwrap();
+        import_steps(owner, id, 0, &accounts.collect::<Vec<_>>()).await.unwrap();
         let members: Vec<_> =
             owner.imported_accounts().await.unwrap().into_iter().map(|(id, _)| id).collect();
         let author = members[0];
@@ -65,7 +64,7 @@ impl Import {
             replace: false,
             members,
         });
-        owner.import_steps(id, Self::FIRST_MESSAGE - 1, &[channel]).await.unwrap();
+        import_steps(owner, id, Self::FIRST_MESSAGE - 1, &[channel]).await.unwrap();
         Self { id, author, channel: owner.imported_conversations().await.unwrap()[0].0 }
     }
 
@@ -84,11 +83,13 @@ impl Import {
     /// Sends the steps of consecutive messages.
     async fn send(&self, owner: &Client, messages: &[NewMessage]) -> Result<(), ClientError> {
         let steps: Vec<_> = messages.iter().cloned().map(Step::Message).collect();
-        owner.import_steps(self.id, Self::FIRST_MESSAGE + messages[0].seq - 1, &steps).await
+        import_steps(owner, self.id, Self::FIRST_MESSAGE + messages[0].seq - 1, &steps).await
     }
 
     async fn finish(&self, owner: &Client, messages: u64) {
-        owner.import_steps(self.id, Self::FIRST_MESSAGE + messages, &[Step::Finish]).await.unwrap();
+        import_steps(owner, self.id, Self::FIRST_MESSAGE + messages, &[Step::Finish])
+            .await
+            .unwrap();
     }
 }
 
@@ -96,7 +97,7 @@ fn history() -> Target {
     "#history".parse().unwrap()
 }
 
-async fn say(client: &Client, to: Target) -> Result<chatctl::Message, ClientError> {
+async fn say(client: &Client, to: Target) -> Result<holdfast_client::Message, ClientError> {
     client.send(&outgoing(to, "a live note")).await
 }
 
@@ -136,6 +137,17 @@ async fn check_reads(cluster: &Cluster, member: &Client, file: u64) {
     }
 }
 
+async fn import_steps(
+    owner: &Client,
+    id: ImportId,
+    first: u64,
+    steps: &[Step],
+) -> Result<(), ClientError> {
+    let steps =
+        Vec::from_iter(steps.iter().map(|step| (step.clone(), chat::import::Origin::default())));
+    owner.import_sourced_steps(id, first, &steps).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_survives_a_failover_and_notifies_nobody() {
     const MESSAGES: u64 = 900;
@@ -147,15 +159,21 @@ async fn an_import_survives_a_failover_and_notifies_nobody() {
     assert_eq!(events.next().await.unwrap().kind, EventKind::Ready);
 
     let import = Import::begin(&owner).await;
-    let file = owner.upload_for_import("minutes.txt", "text/plain", FILE.into()).await.unwrap();
-    let unused = owner.upload_for_import("unused.txt", "text/plain", FILE.into()).await.unwrap();
+    let file = owner
+        .upload_source_for_import(&Vec::from(FILE).into(), ("minutes.txt", "text/plain"))
+        .await
+        .unwrap();
+    let unused = owner
+        .upload_source_for_import(&Vec::from(FILE).into(), ("unused.txt", "text/plain"))
+        .await
+        .unwrap();
     let mut messages = import.messages(MESSAGES);
     messages[1].files.push(file);
     import.send(&owner, &messages[..2]).await.unwrap();
     assert_eq!(code(say(&member, history()).await), "conversation_locked");
     let first = full_history(&member, &history()).await[0].id;
     owner.delete_for_everyone(first).await.unwrap();
-    owner.set_settings(None, Some(5)).await.unwrap();
+    owner.change_team_settings(serde_json::json!({"erase_within": 5})).await.unwrap();
 
     let kill = async {
         let progress = async || owner.import_status().await.unwrap().unwrap().next_step;
@@ -262,7 +280,8 @@ async fn an_import_resumes_after_a_demotion_and_a_restore() {
     let (mut cluster, _) = cluster.recover();
     cluster.spawn_all().await;
     let recovered = full_history(&signed_in(&cluster, "ada").await, &history()).await;
-    let content = |it: &chatctl::Message| (it.author.clone(), it.time.clone(), it.text.clone());
+    let content =
+        |it: &holdfast_client::Message| (it.author.clone(), it.time.clone(), it.text.clone());
     assert!(recovered.iter().map(content).eq(expected.iter().map(content)));
 }
 
@@ -283,9 +302,9 @@ async fn check_claim_links(cluster: &Cluster, owner: &Client, provider: &OidcPro
     assert_eq!(code(claim(cluster, url(2)).await), "reset_unknown");
 
     for (reader, expected) in [(owner, vec!["dee"]), (&ada, vec![])] {
-        let people = reader.people(None, None, 50).await.unwrap().items;
-        let unclaimed = people.iter().filter(|it| it.more.contains_key("unclaimed"));
-        assert_eq!(unclaimed.map(|it| &it.user.name).collect::<Vec<_>>(), expected);
+        let people = reader.filter_people(&[], None, 50).await.unwrap().items;
+        let unclaimed = people.iter().filter(|it| it.unclaimed);
+        assert_eq!(unclaimed.map(|it| &it.name).collect::<Vec<_>>(), expected);
     }
     let map = cluster.dir().join("mapping.toml");
     let display_name =

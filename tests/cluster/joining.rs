@@ -8,8 +8,11 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use chat::limits::{LEVEL_17, NEWEST_LEVEL};
-use engine::joining::signature::{RequestKey, SignedRequest, VALIDITY_S};
+use chat::limits::NEWEST_LEVEL;
+use engine::{
+    feature_level::FLOOR_LEVEL,
+    joining::signature::{RequestKey, SignedRequest, VALIDITY_S},
+};
 use holdfast_client::{Client, Options};
 use tempfile::TempDir;
 use tests::{
@@ -214,12 +217,12 @@ async fn the_first_host_and_then_a_disk_are_replaced_while_members_chat() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_host_that_returns_does_not_disturb_the_new_one_with_its_id() {
-    let ([a, b, mut old], owner) = three_laptops(LEVEL_17).await;
+    let ([a, b, mut old], owner) = three_laptops(FLOOR_LEVEL - 1).await;
     old.node = None;
     b.chatctl(&owner, "cluster remove 3");
-    let mut new = Laptop::at(LEVEL_17);
+    let mut new = Laptop::at(FLOOR_LEVEL - 1);
     status_where(&client(&[&b], owner.token()), "it is forgotten", |status| {
-        status.nodes.len() == 2 && status.more["joiners"] == serde_json::json!([])
+        status.nodes.len() == 2 && status.joiners.is_empty()
     })
     .await;
     let token = b.add(&mut new, "", "Node 3 votes").await;

@@ -56,7 +56,7 @@ async fn doctor_fails_until_the_secrets_of_a_replaced_seal_key_are_dropped() {
     let owner = set_up_channel(&cluster).await;
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["admin", "settings", "--push", "on"]);
-    let old = owner.cluster().await.unwrap().sealed_with().unwrap().to_owned();
+    let old = owner.cluster().await.unwrap().seal_keys.remove(0);
 
     cluster
         .ids()
@@ -65,7 +65,7 @@ async fn doctor_fails_until_the_secrets_of_a_replaced_seal_key_are_dropped() {
     node(&cluster, "certs seal --dir .");
     cluster.ids().into_iter().for_each(|id| cluster.send_sighup(id));
     status_where(&owner, "the new key is loaded", |status| {
-        status.nodes.iter().all(|node| node.seal_key().is_some_and(|key| key != old))
+        status.nodes.iter().all(|node| node.seal_key.as_deref().is_some_and(|key| key != old))
     })
     .await;
     owner.create_bot("deploy", None).await.unwrap();
@@ -74,23 +74,28 @@ async fn doctor_fails_until_the_secrets_of_a_replaced_seal_key_are_dropped() {
 
     cli.expect(2, &["cluster", "drop-secrets"]);
     // This owner was shown a status from before the keys were replaced.
-    assert_eq!(owner.drop_secrets_except(&old).await.unwrap_err().code(), "seal_key_differs");
-    assert!(owner.cluster().await.unwrap().seal_keys().contains(&&*old));
+    assert_eq!(owner.drop_secrets(Some(&old)).await.unwrap_err().code(), "seal_key_differs");
+    assert!(owner.cluster().await.unwrap().seal_keys.contains(&old));
     cli.expect(0, &["cluster", "drop-secrets", "--yes"]);
     cli.expect(0, &["doctor"]);
     // The old key and any access token of this session would reveal its login token.
     assert_eq!(owner.remove_webhook("deploy").await.unwrap_err().code(), "session_ended");
     owner.login("owner", tests::cluster::PASSWORD).await.unwrap();
     owner.remove_webhook("deploy").await.unwrap();
-    status_where(&owner, "push has a new key", |it| it.sealed_with().is_some_and(|key| key != old))
-        .await;
+    status_where(&owner, "push has a new key", |it| {
+        it.seal_keys.first().is_some_and(|key| *key != old)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_node_directories_name_revived_invites_and_missing_sections() {
     let mut cluster = Cluster::start_with(PROGRAMS, 1, "[push]\ndelay = '1s'").await;
     let owner = set_up_channel(&cluster).await;
-    let listed = format!("  {}  by @owner", owner.make_invite(None, None, &[]).await.unwrap().id);
+    let listed = format!(
+        "  {}  by @owner",
+        owner.create_invite(&holdfast_client::InviteTerms::default()).await.unwrap().id
+    );
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["backup", cluster.dir().join("backup").to_str().unwrap()]);
     for (dir, flag, invites) in
@@ -151,7 +156,7 @@ async fn a_restore_names_pending_scheduled_messages_or_holds_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recovery_revokes_invites_and_holds_scheduled_messages_by_default() {
     let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
-    owner.make_invite(None, None, &[]).await.unwrap();
+    owner.create_invite(&holdfast_client::InviteTerms::default()).await.unwrap();
     Cli::logged_in(&cluster, "owner").expect(0, &["send", "#general", "later", "--in", "1h"]);
     cluster.kill(1);
     for (flags, left) in [(&["--drop-invites=false", "--hold-scheduled=false"][..], 1), (&[], 0)] {

@@ -1,12 +1,10 @@
 //! Upgrades that can be undone, by the steps of docs/operations/upgrading.md.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
 
-use chat::limits::{LEVEL_13 as OLD, NEWEST_LEVEL as NEW};
-use chatctl::Client;
+use chat::limits::NEWEST_LEVEL as NEW;
+use engine::feature_level::FLOOR_LEVEL as OLD;
+use holdfast_client::Client;
 use tests::{
     cluster::{Cluster, eventually},
     operator_cli::{Cli, send, status_where},
@@ -56,26 +54,7 @@ async fn an_empty_file_holds_a_single_node_until_the_release() {
         assert_level_stays(&owner, |_| true).await;
     }
     for command in [&["doctor"][..], &["cluster", "status"]] {
-        assert!(cli.expect(0, command).contains("the feature level is held at 13"));
-    }
-    for (exit_code, command) in [
-        (3, &["admin", "settings", "--link-previews", "all", "--timeout", "2m"][..]),
-        (1, &["admin", "files", "--all", "2000GB"]),
-        (
-            1,
-            &[
-                "cluster",
-                "set-address",
-                "1",
-                "--client",
-                &cluster.url(1).replace("127.0.0.1", "localhost"),
-            ],
-        ),
-    ] {
-        let started = Instant::now();
-        let text = cli.expect(exit_code, command);
-        assert!(text.contains("held at 13") && text.contains("release-level"), "{text}");
-        assert!(!text.contains("majority") && started.elapsed() < Duration::from_mins(1), "{text}");
+        assert!(cli.expect(0, command).contains(&format!("the feature level is held at {OLD}")));
     }
     cli.expect(0, &["cluster", "release-level"]);
     status_where(&owner, "the level rises", |status| status.level == Some(NEW)).await;
@@ -90,8 +69,8 @@ async fn a_recovered_cluster_keeps_its_level_under_an_old_or_a_new_hold() {
         }
         old.kill(1);
         let (mut cluster, printed) = old.recover();
-        let notice = if was_held { "stays held at 13" } else { "The data has feature level 13" };
-        assert!(printed.contains(notice), "{printed}");
+        let notice = if was_held { "stays held at" } else { "The data has feature level" };
+        assert!(printed.contains(&format!("{notice} {OLD}")), "{printed}");
         if !was_held {
             fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
         }

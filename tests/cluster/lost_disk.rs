@@ -34,10 +34,7 @@ async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {
     cluster.wipe(2);
     cluster.spawn(2);
 
-    let status = status_where(&owner, "recovery is needed", |status| {
-        status.more.contains_key("needs_recovery")
-    })
-    .await;
+    let status = status_where(&owner, "recovery is needed", |status| status.needs_recovery).await;
     assert_eq!(status.more["lost_disks"], json!([2]));
     assert!(summary(&status).contains(". Start node 3, "), "{status:?}");
     let advice =
@@ -71,7 +68,7 @@ async fn the_loss_of_one_disk_of_three_leads_to_cluster_replace() {
     cluster.wipe(3);
     cluster.spawn(3);
     let status = status_where(&owner, "the disk is known to be lost", |status| {
-        status.more.contains_key("lost_disks") && status.more["needs"] == json!([[2]])
+        status.more.contains_key("lost_disks") && status.needs == [[2]]
     })
     .await;
     assert!(summary(&status).starts_with("chat is down: start node 2"), "{status:?}");

@@ -2,7 +2,7 @@
 
 use std::{assert_matches, process::Output};
 
-use chatctl::{Client, ClusterStatus};
+use holdfast_client::{Client, ClusterStatus};
 use reqwest::StatusCode;
 use tempfile::TempDir;
 use tests::{
@@ -69,7 +69,7 @@ pub(crate) async fn assert_no_send_failed(
 
 fn part(status: &ClusterStatus, id: u64) -> Option<&str> {
     let node = status.nodes.iter().find(|node| node.id == id)?;
-    node.more.get("part")?.as_str()
+    Some(&node.part)
 }
 
 /// Trap 25: a new node joins as a learner before it votes. Also covers a returning follower that has never seen the
@@ -100,10 +100,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let ready = get("/readyz").await;
     assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(ready.text().await.unwrap().contains(&admission));
-    status_where(&owner, "the status lists the new node", |status| {
-        status.more["joiners"] == serde_json::json!([6])
-    })
-    .await;
+    status_where(&owner, "the status lists the new node", |status| status.joiners == [6]).await;
 
     // This node is down during the change.
     let leader = cluster.leader(&owner).await;

@@ -254,7 +254,7 @@ async fn a_removed_node_leaves_no_series() {
     };
     eventually("the peer has metrics", async || of_peer(&cluster, 1).await.len() > 1).await;
     cluster.kill(3);
-    owner.remove_node(3).await.unwrap();
+    owner.remove_node(3, None).await.unwrap();
     for id in [1, 2] {
         let nothing = async || of_peer(&cluster, id).await.is_empty();
         eventually("the removed node's series are gone", nothing).await;

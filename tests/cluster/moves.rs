@@ -89,19 +89,11 @@ async fn the_leader_moves_under_load_while_the_others_keep_their_configuration()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_changes_only_once_every_member_could_follow() {
-    let mut cluster = Cluster::init(PROGRAMS, 2);
-    cluster.set_feature_level(2, 15);
-    cluster.spawn_all().await;
+async fn a_members_url_is_stored() {
+    let cluster = Cluster::start(PROGRAMS, 2).await;
     let owner = set_up_channel(&cluster).await;
     let url = cluster.url(1).replace("127.0.0.1", "localhost");
-    let refused = owner.set_address(1, None, Some(&url)).await.unwrap_err();
-    assert_eq!(refused.code(), "not_understood", "{refused}");
-    cluster.kill(2);
-    cluster.set_feature_level(2, 16);
-    cluster.spawn(2);
-    eventually("the level rises", async || owner.set_address(1, None, Some(&url)).await.is_ok())
-        .await;
+    owner.set_address(1, None, Some(&url)).await.unwrap();
     status_where(&owner, "the URL is stored", |it| it.nodes[0].client.as_ref() == Some(&url)).await;
     owner.set_address(9, None, Some(&url)).await.unwrap_err();
 }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use chatctl::Client;
+use holdfast_client::Client;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -109,7 +109,7 @@ async fn an_interrupted_stream_resumes_with_its_request_id() {
     // A node refuses sends for as long as its own view says that chat is down.
     for id in cluster.ids() {
         let client = cluster.client_with(&[id], owner.token());
-        let is_whole = |status: &chatctl::ClusterStatus| status.survives.len() == 3;
+        let is_whole = |status: &holdfast_client::ClusterStatus| status.survives.len() == 3;
         status_where(&client, "the node sees its peers", is_whole).await;
     }
     let (before, error) = parse_output(&still);
@@ -229,7 +229,7 @@ async fn ten_thousand_lines_through_a_kill_arrive_exactly_once_in_order() {
     let sending = sender.send("#general", &["--timeout", "60s"], &lines);
     let general = "#general".parse().unwrap();
     eventually("a part of the lines has arrived", async || {
-        let page = owner.history(&general, chatctl::HistoryQuery::default()).await.unwrap();
+        let page = owner.history(&general, holdfast_client::HistoryQuery::default()).await.unwrap();
         page.last.is_some_and(|seq| seq > LINES as u64 / 20)
     })
     .await;

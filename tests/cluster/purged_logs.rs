@@ -38,10 +38,7 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
     wan.relay.set_between(node, &[leader, other], Conditions::new(0, 0).limited(400_000, 100));
     wan.cluster.spawn(node);
     status_where(&wan.client(leader), "the node has copied something", |status| {
-        status
-            .nodes
-            .iter()
-            .any(|it| it.more.get("copied_bytes").is_some_and(|bytes| bytes.as_u64() > Some(0)))
+        status.nodes.iter().any(|it| it.copied_bytes > Some(0))
     })
     .await;
     let status = cli.expect(0, &["cluster", "status"]);
@@ -115,7 +112,10 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
         })
         .await;
     }
-    owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await.unwrap();
+    owner
+        .change_team_settings(serde_json::json!({"erase_within": ERASE_WITHIN.as_secs()}))
+        .await
+        .unwrap();
     let leader = cluster.leader(&owner).await;
     let down_node = leader % 3 + 1;
     cluster.kill(down_node);

@@ -2,7 +2,7 @@
 
 use std::{process::Command, time::Duration};
 
-use chatctl::Client;
+use holdfast_client::Client;
 use serde_json::json;
 use tests::{
     cluster::{Cluster, eventually},

@@ -7,7 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use chatctl::{Client, Message};
+use holdfast_client::{Client, Message};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},

@@ -46,7 +46,7 @@ async fn an_invite_token_that_starts_with_a_dash_registers() {
     let owner = cluster.owner().await;
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     for _ in 0..INVITES_MAX {
-        let invite = owner.make_invite(None, None, &[]).await.unwrap();
+        let invite = owner.create_invite(&holdfast_client::InviteTerms::default()).await.unwrap();
         let (_, token) = invite.link.as_deref().unwrap().split_once("#invite=").unwrap();
         if token.starts_with('-') {
             let output = cli.stdout("bob", &["register", "bob", "--invite", token]);

@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use chat::limits::{LEVEL_18, NEWEST_LEVEL};
+use chat::limits::NEWEST_LEVEL;
+use engine::feature_level::FLOOR_LEVEL;
 use serde_json::{Value, json};
 use tests::{
     api::text,
@@ -78,7 +79,7 @@ async fn a_sole_owner_gets_back_in_from_a_member_but_not_from_a_removed_host() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_held_level_is_released_only_on_request() {
-    let (mut cluster, _, cli) = cluster_at(1, LEVEL_18).await;
+    let (mut cluster, _, cli) = cluster_at(1, FLOOR_LEVEL).await;
     cli.expect(0, &["cluster", "hold-level"]);
     cluster.kill(1);
     start(&mut cluster, &[1], NEWEST_LEVEL).await;

@@ -1,14 +1,13 @@
-//! Channel deletion and link revocation across a rolling upgrade, a failover and a restore.
+//! Channel deletion and link revocation across a failover and a restore.
 
 use std::{fs, path::Path};
 
-use chat::limits::{LEVEL_6, LEVEL_7};
-use chatctl::{Client, Target};
+use holdfast_client::{Client, Target};
 use serde_json::json;
 use tests::{
     backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
-    operator_cli::{Cli, status_where},
+    operator_cli::Cli,
     workload::{error_code, outgoing},
 };
 
@@ -30,30 +29,21 @@ fn contains_secret(path: &Path) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore() {
-    let mut cluster = Cluster::init(PROGRAMS, 3);
-    cluster.set_feature_level(3, LEVEL_6);
-    cluster.spawn_all().await;
+async fn deletions_and_revocations_survive_a_failover_and_a_restore() {
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
-    status_where(&owner, "the old level is reached", |status| status.level == Some(LEVEL_6)).await;
+    owner.change_team_settings(json!({"undo_within": 0})).await.unwrap();
     let ann = cluster.client(&cluster.ids());
     ann.register("ann", PASSWORD, None).await.unwrap();
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
-    let invite = ann.make_invite(None, None, &[]).await.unwrap().link.unwrap();
+    let invite =
+        ann.create_invite(&holdfast_client::InviteTerms::default()).await.unwrap().link.unwrap();
     owner.change_user("ann", json!({"role": "member"})).await.unwrap();
     for (channel, private) in [("abandoned", true), ("ops", false)] {
         ann.create_channel(channel, private, None).await.unwrap();
         send_secret(&ann, channel).await;
     }
     ann.leave("abandoned").await.unwrap();
-    let early = owner.delete_channel("ops").await.unwrap_err();
-    assert!(early.to_string().contains("not every node"), "{early}");
-
-    assert_eq!(cluster.terminate(3).await, Some(0));
-    cluster.set_feature_level(3, LEVEL_7);
-    cluster.spawn(3);
-    cluster.ready(3).await;
-    status_where(&owner, "the level has risen", |status| status.level == Some(LEVEL_7)).await;
     let reset = owner.open_reset("ann").await.unwrap();
     Cli::logged_in(&cluster, "owner").expect(0, &["admin", "reset-password", "ann", "--revoke"]);
     assert_eq!(error_code(ann.reset_password(&reset.link, "another horse").await), "reset_unknown");
@@ -61,7 +51,8 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
 
     // The deletion is sent while the leader dies.
     let leader = cluster.leader(&owner).await;
-    let (deleted, ()) = tokio::join!(owner.delete_channel("ops"), async { cluster.kill(leader) });
+    let (deleted, ()) =
+        tokio::join!(owner.delete_channel("ops", None), async { cluster.kill(leader) });
     deleted.unwrap();
     cluster.spawn(leader);
     cluster.ready(leader).await;
@@ -79,7 +70,6 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     let mut restored = Cluster::restore(PROGRAMS, 1, &backup);
     restored.spawn_all().await;
     let owner = signed_in(&restored, "owner").await;
-    status_where(&owner, "the level has risen again", |status| status.level >= Some(LEVEL_7)).await;
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     let eve = restored.client(&restored.ids());
     assert_eq!(error_code(eve.register("eve", PASSWORD, Some(&invite)).await), "invite_unknown");

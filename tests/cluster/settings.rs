@@ -15,8 +15,7 @@ use crate::PROGRAMS;
 #[tokio::test(flavor = "multi_thread")]
 async fn settings_survive_backup_and_restore() {
     let cluster = Cluster::start(PROGRAMS, 2).await;
-    let owner = cluster.owner().await;
-    status_where(&owner, "the level is raised", |status| status.level >= Some(7)).await;
+    cluster.owner().await;
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["cluster", "set", "min_copies", "2"]);
     cli.expect(0, &["cluster", "set", "dead_after", "8s"]);

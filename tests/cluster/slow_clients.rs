@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use chatctl::EventKind;
+use holdfast_client::EventKind;
 use tests::{
     cluster::{Cluster, PASSWORD},
     operator_cli::Cli,

@@ -22,10 +22,10 @@ async fn a_photo_causes_no_failed_request() {
     check_delivery_guarantees(&full_history(&wan.owner, &general()).await, &run.sent);
 
     let nodes = wan.owner.cluster().await.unwrap().nodes;
-    let links: Vec<_> = nodes.iter().flat_map(chatctl::NodeStatus::links).collect();
+    let links: Vec<_> = nodes.iter().flat_map(|node| node.links.clone()).collect();
     assert!(links.len() == 6 && links.iter().all(|link| link.rtt_ms >= Some(80.0)), "{links:?}");
     assert!(links.iter().any(|link| link.loss_percent > Some(0.0)), "{links:?}");
-    assert!(nodes.iter().all(|node| node.fsync_ms().is_some()));
+    assert!(nodes.iter().all(|node| node.fsync_ms.is_some()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,13 +41,13 @@ async fn a_longer_route_is_measured_although_uploads_never_stop() {
     let client = wan.client(wan.wait_until_all_vote().await[1]);
     wan.relay.set_all(Conditions::new(100, 0));
     let uploads = async {
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             upload(&client, &format!("photo {number}"), 4_000_000).await.unwrap();
         }
     };
     let all_links_are = |is_right: fn(f64) -> bool| {
-        move |status: &chatctl::ClusterStatus| {
-            let links = status.nodes.iter().flat_map(chatctl::NodeStatus::links);
+        move |status: &holdfast_client::ClusterStatus| {
+            let links = status.nodes.iter().flat_map(|node| node.links.clone());
             links.filter(|link| link.rtt_ms.is_some_and(is_right)).count() == 6
         }
     };
@@ -64,7 +64,7 @@ async fn a_longer_route_is_measured_although_uploads_never_stop() {
 async fn lose_leaders(cluster: Cluster, at_once: usize, times: usize, mode: &str) -> String {
     let mut wan = Wan::of(cluster, LOSSY).await;
     let sender = BackgroundSender::start(wan.owner.clone(), general(), "message");
-    let with_leader = |status: &chatctl::ClusterStatus| {
+    let with_leader = |status: &holdfast_client::ClusterStatus| {
         let leader = status.leader?;
         status.survives.iter().find(|set| set.len() == at_once && set.contains(&leader)).cloned()
     };

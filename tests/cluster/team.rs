@@ -1,8 +1,8 @@
-//! Team administration on three nodes during an upgrade and a node failure.
+//! Team administration on three nodes during a node failure.
 
 use std::time::Duration;
 
-use chatctl::{Client, Target};
+use holdfast_client::{Client, Target};
 use serde_json::json;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
@@ -10,10 +10,6 @@ use tests::{
 };
 
 use crate::PROGRAMS;
-
-/// The last feature level without invites, roles and suspensions.
-const OLD_LEVEL: u16 = 3;
-const NEW_LEVEL: u16 = 4;
 
 /// Registers a user with an invite, through one node.
 async fn register(cluster: &Cluster, node: u64, name: &str, link: &str) -> Client {
@@ -23,27 +19,15 @@ async fn register(cluster: &Cluster, node: u64, name: &str, link: &str) -> Clien
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
-    let mut cluster = Cluster::init(PROGRAMS, 3);
-    for id in cluster.ids() {
-        cluster.set_feature_level(id, if id == 3 { OLD_LEVEL } else { NEW_LEVEL });
-    }
-    cluster.spawn_all().await;
+async fn invites_roles_and_suspensions_work_through_failures() {
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = set_up_channel(&cluster).await;
-    // Invites are rejected while a node does not support them.
-    let early = owner.make_invite(None, None, &[]).await.unwrap_err();
-    assert!(early.to_string().contains("not every node"), "{early}");
-    assert_eq!(cluster.terminate(3).await, Some(0));
-    cluster.set_feature_level(3, NEW_LEVEL);
-    cluster.spawn(3);
-    cluster.ready(3).await;
-    let mut link = String::new();
-    eventually("the cluster takes invitations", async || {
-        let made = owner.make_invite(Some(9), None, &["general".to_owned()]).await;
-        link = made.ok().and_then(|made| made.link).unwrap_or_default();
-        !link.is_empty()
-    })
-    .await;
+    let link = owner
+        .create_invite(&tests::workload::invite_terms(9, "general"))
+        .await
+        .unwrap()
+        .link
+        .unwrap();
 
     let (ann, bob) =
         (register(&cluster, 1, "ann", &link).await, register(&cluster, 2, "bob", &link).await);
@@ -66,8 +50,7 @@ async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
             cluster.ready(id).await;
         }
     }
-    let status = cluster.converged(&owner).await;
-    assert_eq!(status.level, Some(NEW_LEVEL));
+    cluster.converged(&owner).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

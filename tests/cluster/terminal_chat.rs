@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use chatctl::{Client, Outgoing, Target};
+use holdfast_client::{Client, Outgoing, Target};
 use pty_process::{Size, blocking::Pty};
 use rustix::{
     process::{Pid, Signal, kill_process},

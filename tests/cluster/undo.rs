@@ -89,7 +89,7 @@ async fn a_new_leader_ends_the_period_and_the_bytes_leave_every_disk() {
     assert!(is_on_disk(&cluster, TEXT) && is_on_disk(&cluster, FILE));
 
     let leader = cluster.leader(&owner).await;
-    owner.delete_channel("general").await.unwrap();
+    owner.delete_channel("general", None).await.unwrap();
     cluster.kill(leader);
     let has_ended =
         async || owner.pending_actions(None, 1).await.is_ok_and(|it| it.page.items.is_empty());

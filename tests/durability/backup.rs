@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use chatctl::{Client, HistoryQuery, Message, Options};
+use holdfast_client::{Client, HistoryQuery, Message, Options};
 use tests::{
     backups::{SMALL, back_up, signed_in},
     cluster::Cluster,

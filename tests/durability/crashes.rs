@@ -1,6 +1,6 @@
 //! SIGKILL and restart under write load.
 
-use chatctl::Client;
+use holdfast_client::Client;
 use tests::{
     cluster::Cluster,
     workload::{await_progress, cluster_with_channel, under_load},

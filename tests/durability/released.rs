@@ -45,6 +45,8 @@ struct Row {
     /// Whether its data directory uploads off-site backups.
     has_bucket: bool,
     has_restore_point: bool,
+    /// Whether its data directory has a member that never runs, and keeps the level down until `after_opening`.
+    has_absent_member: bool,
     /// The sources that start under a hold of the feature level. With the others, the level must rise by itself.
     held: &'static [Source],
     /// Compares the team with the recorded data. It runs at every stage, and changes nothing.
@@ -74,6 +76,7 @@ const USUAL: Row = Row {
     has_provider: false,
     has_bucket: false,
     has_restore_point: true,
+    has_absent_member: false,
     held: &[Source::Directory, Source::Backup],
     assert_data: |team| Box::pin(team.api.assert_all_data(team.row.release)),
     after_opening: |_| Box::pin(async {}),
@@ -140,6 +143,7 @@ static RELEASES: [Row; 8] = [
         release: Release(6),
         levels: 16..=16,
         commands: v6::COMMANDS,
+        has_absent_member: true,
         after_opening: |team| Box::pin(v6::remove_learner(team)),
         after_upgrade: |team| Box::pin(v6::read_blocks_and_undo(team)),
         ..USUAL
@@ -223,6 +227,23 @@ async fn check_backups(row: &'static Row) {
     }
     for backup in backups {
         check_upgrade(Team::restore(row, &original, &backup).await).await;
+    }
+}
+
+/// The other tests of these releases let the level rise by itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn under_a_hold_the_oldest_data_rises_to_the_floor_and_takes_writes() {
+    for row in RELEASES.iter().filter(|row| !row.held.contains(&Source::Backup)) {
+        let _lock = row.release.lock_address().await;
+        let original = row.release.unpack(PROGRAMS);
+        let restored = team::restored(row, &original, &row.release.file("team.backup"));
+        Team::start_with(row, restored, Source::Backup, true).await.assert_writes_at_floor().await;
+        if row.held.is_empty() {
+            Team::start_with(row, original, Source::Directory, true)
+                .await
+                .assert_writes_at_floor()
+                .await;
+        }
     }
 }
 

@@ -7,9 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::{Client, ClusterStatus};
+use holdfast_client::{Client, ClusterStatus};
 use replicated_log::datadir::peer_watermarks;
-use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
@@ -29,12 +28,8 @@ const DETECTION_TIME: Duration = Duration::from_millis(500);
 /// The time from killing the wrong node until the status names it: 2 s, doubled for a busy machine.
 const REPORTED_WITHIN: Duration = Duration::from_secs(4);
 
-fn key<'a>(status: &'a ClusterStatus, name: &str) -> &'a Value {
-    status.more.get(name).unwrap_or(&Value::Null)
-}
-
 fn summary(status: &ClusterStatus) -> &str {
-    key(status, "summary").as_str().unwrap()
+    &status.summary
 }
 
 async fn send(client: &Client, text: &str) {
@@ -51,12 +46,12 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     let healthy =
         status_where(&owner, "any loss is survived", |status| status.survives.len() == 3).await;
     assert_eq!(summary(&healthy), "survives the loss of any one of 1, 2 and 3");
-    assert_eq!(key(&healthy, "copies"), 2);
+    assert_eq!(healthy.copies, 2);
 
     let first = cluster.leader(&owner).await;
     cluster.kill(first);
     tokio::time::sleep(DETECTION_TIME).await;
-    let serves = |status: &ClusterStatus| key(status, "serves") == true;
+    let serves = |status: &ClusterStatus| status.serves;
     let early = status_where(&owner, "the cluster serves again", serves).await;
     assert!(
         early.survives.iter().all(|lost| *lost == [first]),
@@ -68,7 +63,7 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     })
     .await;
     assert!(degraded.survives.is_empty(), "no majority is left after one more loss: {degraded:?}");
-    let ready_in_s = key(&degraded, "ready_in_s").as_u64().expect("an estimate is reported");
+    let ready_in_s = degraded.more["ready_in_s"].as_u64().expect("an estimate is reported");
     assert!((1..=6).contains(&ready_in_s), "{degraded:?}");
     let forecast =
         format!("has no redundancy now, but survives one more failure in {ready_in_s} s");
@@ -78,7 +73,7 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     let two =
         status_where(&owner, "either remaining node may fail", |status| status.survives.len() == 2)
             .await;
-    assert_eq!((two.mode.as_str(), key(&two, "copies")), ("fenced", &Value::from(2)));
+    assert_eq!((two.mode.as_str(), two.copies), ("fenced", 2));
     let second = cluster.leader(&owner).await;
     cluster.kill(second);
     send(&owner, "and another one").await;
@@ -88,7 +83,7 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     })
     .await;
     assert_eq!((last.mode.as_str(), last.survives.len()), ("solo", 0));
-    assert_eq!(key(&last, "copies"), 1);
+    assert_eq!(last.copies, 1);
 
     cluster.spawn(first);
     cluster.spawn(second);
@@ -166,8 +161,8 @@ async fn after_the_survivor_is_killed_the_status_names_it() {
             summary(status).starts_with(&outage)
         })
         .await;
-        assert_eq!(key(&reported, "needs"), &serde_json::json!([[wrong]]), "node {queried}");
-        assert_eq!((reported.survives.len(), key(&reported, "serves")), (0, &Value::from(false)));
+        assert_eq!(reported.needs, [[wrong]], "node {queried}");
+        assert_eq!((reported.survives.len(), reported.serves), (0, false));
         assert!(killed.elapsed() < REPORTED_WITHIN, "node {queried} took {:?}", killed.elapsed());
     }
     for arguments in [&["cluster", "status"][..], &["send", "#general", "is anybody there?"]] {
@@ -261,7 +256,7 @@ async fn corruption_on_the_sole_voter_is_repaired_from_former_voters() {
     let reported = reported.await;
     let expected = format!("chat is down: node {id} cannot read a part of its log");
     assert!(summary(&reported).starts_with(&expected), "{}", summary(&reported));
-    assert_eq!(key(&reported, "serves"), false);
+    assert!(!reported.serves);
     for lost in all.lost.clone() {
         cluster.spawn(lost);
     }
@@ -280,7 +275,7 @@ async fn a_stopping_sole_voter_is_succeeded_by_a_caught_up_learner() {
             .nodes
             .iter()
             .any(|node| node.id == successor && node.role == "learner" && node.reachable)
-            && key(status, "serves") == true
+            && status.serves
     });
     assert_eq!(caught_up.await.mode, "solo", "the learner has not been promoted yet");
     assert_eq!(all.cluster.terminate(all.id).await, Some(0));

@@ -7,8 +7,8 @@ mod relay;
 use std::{fs, net::SocketAddr, path::Path, process::Command, time::Duration};
 
 use axum::{http::StatusCode, response::IntoResponse as _};
-use chatctl::Client;
 use engine::backup::contents::Contents;
+use holdfast_client::Client;
 use serde_json::Value;
 use tests::cluster::{Cluster, PASSWORD, SHARED_HOST_NAME, WAIT_TIMEOUT, eventually};
 use tokio::time::timeout;

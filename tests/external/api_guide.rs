@@ -25,7 +25,12 @@ async fn the_examples_print_the_documented_output() {
     }
     let mut cluster = Cluster::create(PROGRAMS, 1, &["init", "--name", "team"]);
     cluster.spawn_all().await;
-    let invite = cluster.owner().await.make_invite(None, None, &[]).await.unwrap();
+    let invite = cluster
+        .owner()
+        .await
+        .create_invite(&holdfast_client::InviteTerms::default())
+        .await
+        .unwrap();
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", &code_blocks("sh")])

@@ -6,7 +6,7 @@ use std::{
     process::Stdio,
 };
 
-use chatctl::{Client, HistoryQuery, Message};
+use holdfast_client::{Client, HistoryQuery, Message};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tests::{

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write as _, path::Path, process::Stdio};
 
-use chatctl::Client;
+use holdfast_client::Client;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
@@ -10,7 +10,7 @@ use tests::{
     backups::signed_in,
     cluster::{Cluster, PASSWORD, eventually},
     mailpit::Mailpit,
-    operator_cli::{chatctl_of, send, status_where},
+    operator_cli::{chatctl_of, send},
 };
 
 use crate::PROGRAMS;
@@ -46,10 +46,6 @@ impl Team {
     async fn start(mut cluster: Cluster, relay: Mailpit) -> Self {
         cluster.spawn_all().await;
         let owner = cluster.owner().await;
-        status_where(&owner, "the cluster has the feature level for e-mail", |it| {
-            it.level >= Some(chat::limits::LEVEL_15)
-        })
-        .await;
         let team = Self { cluster, relay, owner, home: tempfile::tempdir().unwrap() };
         team.ok("owner", &["login", "owner"]);
         team

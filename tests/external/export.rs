@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
-use chatctl::{Client, Message, Target};
+use holdfast_client::{Client, Message, Target};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{

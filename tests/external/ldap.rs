@@ -91,7 +91,7 @@ impl Team {
             .env_clear()
             .env("HOME", self.cluster.dir())
             .env("HOLDFAST_PASSWORD", PERSON_PASSWORD);
-        command.envs(Some(("HOLDFAST_TOKEN", token)).filter(|_| !token.is_empty()));
+        command.envs((!token.is_empty()).then_some(("HOLDFAST_TOKEN", token)));
         command.args(["--endpoint", self.cluster.url(1), "--ca"]).arg(self.cluster.ca());
         let output = command.args(line.split(' ')).output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()

@@ -4,7 +4,7 @@
 
 use std::{path::Path, process::Stdio};
 
-use chatctl::Client;
+use holdfast_client::Client;
 use reqwest::Url;
 use serde_json::Value;
 use tests::{

@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command},
 };
 
-use chatctl::{Client, EventKind, Follow, Message, Options, Target};
+use holdfast_client::{Client, EventKind, Follow, Message, Options, Target};
 use reqwest::{Response, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -164,7 +164,8 @@ impl Site {
 
     /// The stateless protocol is refused if a proxy drops one of its headers.
     async fn check_mcp(&self, owner: &Client) {
-        let token = owner.create_token("mcp", chatctl::TokenScope::Read, None, None).await.unwrap();
+        let token =
+            owner.create_token("mcp", holdfast_client::TokenScope::Read, None, None).await.unwrap();
         let meta = json!({"io.modelcontextprotocol/protocolVersion": "2026-07-28",
             "io.modelcontextprotocol/clientCapabilities": {}});
         let body = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call",

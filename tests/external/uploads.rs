@@ -6,7 +6,7 @@ use std::{
     process::{Command, Output},
 };
 
-use chatctl::{Client, Options};
+use holdfast_client::{Client, Options};
 use serde_json::Value;
 use tests::{
     browser::node_script,

@@ -6,7 +6,7 @@ use std::{
     process::{Child, Command},
 };
 
-use chatctl::{Client, HistoryQuery, Target};
+use holdfast_client::{Client, HistoryQuery, Target};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{

@@ -42,8 +42,10 @@ impl Drop for StopOnDrop<'_> {
 
 /// Cargo builds the examples next to the tests, unless `--test` selects one.
 fn example() -> Command {
-    let program =
-        std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/key_value");
+    // Cargo puts a test below `PROFILE/build`, and an example into `PROFILE/examples`.
+    let test = std::env::current_exe().unwrap();
+    let profile = test.ancestors().find(|it| it.ends_with("build")).and_then(Path::parent);
+    let program = profile.unwrap().join("examples/key_value");
     assert!(
         program.exists(),
         "run `cargo test -p replicated-log -p replicated-log-tests`, which builds {}",

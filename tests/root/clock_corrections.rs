@@ -80,7 +80,7 @@ async fn a_slow_clock_does_nothing_early_whether_it_is_corrected_or_not() {
             "{clock}"
         );
     }
-    assert_eq!(team.owner.confirm_time().await.unwrap_err().code(), "clock_behind");
+    assert_eq!(team.owner.confirm_time(None).await.unwrap_err().code(), "clock_behind");
     team.cluster.set_clock(3, "+4d");
     team.confirm_time();
     team.assert_nothing_is_early().await;

@@ -1,6 +1,6 @@
 //! A sole voter restarts with its clock 90 days ahead, under a retention of 30 days.
 
-use chatctl::Client;
+use holdfast_client::Client;
 use tests::{
     authenticator::totp_code_in,
     cluster::{Cluster, PASSWORD, eventually},
@@ -100,7 +100,7 @@ async fn a_peer_that_agrees_ends_the_gap_but_deletes_nothing() {
     await_scheduled_message(&owner).await;
     sleep(RETENTION_RUNS).await;
     assert!(has_old_message(&owner).await);
-    owner.confirm_time().await.unwrap();
+    owner.confirm_time(None).await.unwrap();
     assert_expires(&owner).await;
     assert_eq!(days_ahead(&send(&owner, "90 days later").await), 90);
 }
@@ -111,12 +111,12 @@ async fn retention_catches_up_when_an_owner_confirms() {
     let admin = cluster.client(&[1]);
     admin.register("bob", PASSWORD, None).await.unwrap();
     cli.expect(0, &["admin", "role", "bob", "admin"]);
-    assert_eq!(admin.confirm_time().await.unwrap_err().exit_code(), 1);
+    assert_eq!(admin.confirm_time(None).await.unwrap_err().exit_code(), 1);
     assert_kept(&owner).await;
 
     assert!(cli.expect(0, &["cluster", "confirm-time", "--yes"]).contains("now trusts its clock"));
     assert_expires(&owner).await;
-    assert_eq!(owner.confirm_time().await.unwrap()["confirmed"], true, "it needs no gap");
+    assert!(owner.confirm_time(None).await.unwrap().confirmed, "it needs no gap");
     cluster.terminate(1).await;
     cluster.spawn(1);
     cluster.ready(1).await;
@@ -151,6 +151,6 @@ async fn an_owner_with_a_second_factor_signs_in_during_a_gap_and_confirms() {
     let owner = cluster.client(&[1]);
     owner.login_with_code("owner", PASSWORD, &totp_code_in(seed, 14 * 86_400)).await.unwrap();
     assert_eq!(days_ahead(&send(&owner, "after the holiday").await), 0);
-    owner.confirm_time().await.unwrap();
+    owner.confirm_time(None).await.unwrap();
     assert_eq!(days_ahead(&send(&owner, "confirmed").await), 14);
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use chatctl::{Client, ClusterStatus, Message, Outgoing};
+use holdfast_client::{Client, ClusterStatus, Message, Outgoing};
 use jiff::Timestamp;
 use serde_json::json;
 use tests::{
@@ -66,7 +66,7 @@ impl Team {
     /// Deletes a new channel of this name, and sends the name as a message.
     pub(crate) async fn add_content(&self, name: &str) -> Message {
         self.owner.create_channel(name, false, None).await.unwrap();
-        self.owner.delete_channel(name).await.unwrap();
+        self.owner.delete_channel(name, None).await.unwrap();
         send(&self.owner, name).await
     }
 
@@ -153,7 +153,7 @@ impl Team {
 }
 
 pub(crate) fn has_gap(status: &ClusterStatus) -> bool {
-    status.nodes.iter().any(|node| node.more.contains_key("clock_gap"))
+    status.nodes.iter().any(|node| node.clock_gap.is_some())
 }
 
 pub(crate) fn days_ahead(message: &Message) -> i64 {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use chatctl::{Client, ClientError, ClusterStatus, Message, Outgoing};
+use holdfast_client::{Client, ClientError, ClusterStatus, Message, Outgoing};
 use jiff::Timestamp;
 use tests::{
     cluster::{Cluster, eventually},

@@ -2,31 +2,19 @@
 
 use std::{
     io::{Read as _, Write as _},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use chat::limits::{LEVEL_16, NEWEST_LEVEL};
 use jiff::{Timestamp, tz::TimeZone};
 use tests::{
-    cluster::{Cluster, eventually},
+    cluster::Cluster,
     operator_cli::{send, status_where},
 };
-use tokio::time::sleep;
 
 use crate::{
     PROGRAMS,
-    clock_team::{RETENTION_RUNS, Team, nodes},
+    clock_team::{Team, nodes},
 };
-
-/// Starts a team that is held at level 16. Its nodes are upgraded when they restart.
-async fn held_team(undo: &str) -> Team {
-    let mut cluster = nodes(1, "+0");
-    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, LEVEL_16));
-    let mut team = Team::start(cluster, "2d", undo).await;
-    team.cli.expect(0, &["cluster", "hold-level"]);
-    team.cluster.ids().into_iter().for_each(|id| team.cluster.set_feature_level(id, NEWEST_LEVEL));
-    team
-}
 
 /// Runs `confirm-time` on a terminal and types the answer. Returns its success and its output.
 fn confirm_on_terminal(team: &Team, flags: &[&str], answer: &str) -> (bool, String) {
@@ -118,7 +106,8 @@ async fn the_overdue_messages_of_a_restored_backup_wait_for_an_owner() {
     cluster.spawn_all().await;
     let team = Team::of(cluster).await;
     send(&team.owner, "after").await;
-    let is_overdue = |status: &chatctl::ClusterStatus| status.more.contains_key("expiry_delay_s");
+    let is_overdue =
+        |status: &holdfast_client::ClusterStatus| status.more.contains_key("expiry_delay_s");
     let status = status_where(&team.owner, "the delay is reported", is_overdue).await;
     let hours = status.more["expiry_delay_s"].as_u64().unwrap() / 3_600;
     assert!((68..=72).contains(&hours), "three days, less the normal delay: {hours} h");
@@ -132,22 +121,4 @@ async fn the_overdue_messages_of_a_restored_backup_wait_for_an_owner() {
     assert!(confirm_on_terminal(&team, &["--yes"], "no").0);
     team.assert_keeps(&["after"], 1).await;
     status_where(&team.owner, "retention has caught up", |status| !is_overdue(status)).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn nothing_expires_below_level_17_and_an_undo_period_begins_again_when_the_level_rises() {
-    let mut team = held_team("20s").await;
-    team.restart_all("+3d").await;
-    team.await_day(3).await;
-    assert_eq!(team.owner.confirm_time().await.unwrap()["confirmed"], false);
-    sleep(RETENTION_RUNS).await;
-    assert_eq!((team.has("before").await, team.undoable().await), (true, 1));
-
-    let released = Instant::now();
-    team.cli.expect(0, &["cluster", "release-level"]);
-    status_where(&team.owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
-    team.confirm_time();
-    team.await_expiry("before").await;
-    eventually("the undo period ends", async || team.undoable().await == 0).await;
-    assert!(released.elapsed() >= Duration::from_secs(20), "{:?}", released.elapsed());
 }

@@ -2,8 +2,8 @@
 
 use std::{fs, time::Duration};
 
-use chatctl::{Client, ClientError, Target};
 use futures_util::{StreamExt as _, future::join_all, stream};
+use holdfast_client::{Client, ClientError, Target};
 use reqwest::StatusCode;
 use serde_json::json;
 use tests::{
@@ -109,7 +109,7 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
     owner.change_user("mallory", json!({"suspended": true})).await.unwrap();
     let leader = cluster.leader(&owner).await;
     assert!(refused.text().contains("--discard"));
-    owner.delete_channel("dump").await.unwrap();
+    owner.delete_channel("dump", None).await.unwrap();
     let pending = owner.pending_actions(None, 1).await.unwrap().page.items;
     owner.discard(pending[0].id, Some(PASSWORD)).await.unwrap();
     // The next leader takes over the checkpoints, and the old one starts on its full disk.
@@ -163,7 +163,7 @@ async fn a_full_follower_does_not_block_uploads_and_an_owner_can_discard_while_t
     fs::write(&file, random_bytes("", 999)).unwrap();
     let upload = || cli.run(&["send", "#general", "a file", "--file", file.to_str().unwrap()]);
     owner.create_channel("dump", false, None).await.unwrap();
-    owner.delete_channel("dump").await.unwrap();
+    owner.delete_channel("dump", None).await.unwrap();
     let pending: serde_json::Value =
         serde_json::from_str(&cli.expect(0, &["-o", "json", "admin", "undo"])).unwrap();
     let discard = || cli.run(&["admin", "undo", pending["id"].as_str().unwrap(), "--discard"]);

@@ -3,7 +3,7 @@
 //!
 //! Skipped only where tracing is forbidden. A run leaves a marker that CI checks.
 
-use chatctl::Client;
+use holdfast_client::Client;
 use tests::{
     cluster::{Cluster, eventually},
     strace::Trace,

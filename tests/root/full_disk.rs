@@ -5,8 +5,8 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use chatctl::ClusterStatus;
 use futures_util::{StreamExt as _, stream};
+use holdfast_client::ClusterStatus;
 use serde_json::{Value, json};
 use tests::{
     api::ApiResponse,
@@ -69,7 +69,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
         .await;
     let refused_at = read(&cluster, 1).await;
     // Taking access away must not wait for space. Closing a conversation can.
-    assert!(owner.make_channel_private("general").await.unwrap().private);
+    assert!(owner.make_channel_private("general", None).await.unwrap().private);
     let api = cluster.api_as(&owner, 1);
     assert!(is_disk_full(&api.send_once("PUT /v1/direct/owner/closed", Value::Null).await));
     assert!(is_disk_full(
@@ -197,7 +197,7 @@ async fn deleting_frees_space_although_the_checkpoint_exceeds_the_configured_res
 
 /// The disk space state that each node reports.
 pub(crate) fn disk_states(status: &ClusterStatus) -> Vec<&str> {
-    status.nodes.iter().map(|node| node.more["room"].as_str().unwrap_or("?")).collect()
+    status.nodes.iter().map(|node| node.room.as_deref().unwrap_or("?")).collect()
 }
 
 /// Only the followers' disks are full: writes block and reads continue. Once there is space, acknowledged and

@@ -5,7 +5,7 @@
 use std::{fs, path::PathBuf, sync::LazyLock};
 
 use chat::limits::TEXT_BYTES_MAX;
-use chatctl::{Client, Target};
+use holdfast_client::{Client, Target};
 
 use crate::{
     cluster::{Cluster, Programs, eventually},

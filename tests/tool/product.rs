@@ -1,8 +1,6 @@
 //! The programs under test, selected by the name that the tool is invoked as. They are built with the tests, so they
 //! are never out of date.
 
-#[expect(clippy::allow_attributes, reason = "this lint cannot be expected")]
-#[allow(unfulfilled_lint_expectations, reason = "Clippy lets code below `tests` print")]
 #[path = "../../bin/chatctl/client/examples/word_count.rs"]
 mod word_count;
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use chatctl::Client;
+use holdfast_client::Client;
 use tests::{
     backups::{
         await_backups, await_error, await_status, backups, incremental_schedule, schedule,

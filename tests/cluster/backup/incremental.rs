@@ -9,17 +9,13 @@ use std::{
 use engine::backup::{Source, contents::Contents};
 use tests::{
     backups::{SMALL, await_backups, await_status, backups, incremental_schedule, signed_in},
-    cluster::{Cluster, eventually},
+    cluster::Cluster,
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     workload::{general, set_up_channel, to_general},
 };
 
 use super::scheduled::chatctl;
 use crate::{PROGRAMS, metrics::gauge};
-
-fn is_point(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "point")
-}
 
 fn first_piece(point: &Path) -> PathBuf {
     let list = Source::open(point).unwrap().piece_list().cloned().unwrap();
@@ -86,22 +82,4 @@ async fn a_lost_piece_is_written_again_or_its_restore_point_is_named() {
     let error = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4), "{error}");
     assert!(error.contains(piece.to_str().unwrap()) && !team.exists(), "{error}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn backups_are_single_files_until_the_cluster_has_level_15() {
-    let shared = tempfile::tempdir().unwrap();
-    let dir = shared.path();
-    let mut cluster = Cluster::init(PROGRAMS, 1);
-    cluster.configure(&incremental_schedule(dir));
-    cluster.set_feature_level(1, chat::limits::LEVEL_15 - 1);
-    cluster.spawn_all().await;
-    await_backups(dir, 1, 1).await;
-    cluster.kill(1);
-    assert!(!backups(dir, 1).iter().any(|path| is_point(path)));
-
-    cluster.set_feature_level(1, chat::limits::LEVEL_15);
-    cluster.spawn_all().await;
-    let are_points = async || backups(dir, 1).iter().all(|path| is_point(path));
-    eventually("the restore points have replaced the single files", are_points).await;
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::symlink, path::Path};
 
-use chatctl::Client;
+use holdfast_client::Client;
 use jiff::Timestamp;
 use tests::{
     backups::{await_backups, await_error, await_status, back_up, backups, schedule, signed_in},

@@ -31,7 +31,7 @@ async fn a_renewed_certificate_is_used_without_a_restart_and_a_bad_one_changes_n
     let client = cluster.client_with(&[1], owner.token());
     let fault = async || {
         let status = client.cluster().await.unwrap();
-        assert_eq!(status.more["public"], cluster.public().unwrap());
+        assert_eq!(status.public.as_deref(), Some(cluster.public().unwrap()));
         status.more.get("certificate_fault").map(|fault| fault.as_str().unwrap().to_owned())
     };
     assert_eq!(fault().await, None);

@@ -1,28 +1,20 @@
 //! The `chatctl` commands with which a user organizes their conversations.
 
-use chat::limits::{LEVEL_17, LEVEL_19};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use serde_json::json;
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
-    operator_cli::{Cli, status_where},
+    cluster::{Cluster, PASSWORD},
+    operator_cli::Cli,
 };
 
 use super::Profiles;
-use crate::{
-    PROGRAMS,
-    level_hold::{cluster_at, start},
-};
+use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conversations_are_organized() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     cli.stdout("alice", &["register", "alice", "--invite", &cluster.owner_token()]);
-    eventually("the cluster has feature level 17", async || {
-        cli.json("alice", &["cluster", "status"])[0]["level"].as_u64() >= Some(LEVEL_17.into())
-    })
-    .await;
     for user in ["bob", "carol"] {
         cli.stdout(user, &["register", user]);
     }
@@ -37,7 +29,6 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
     const CHANNELS: usize = 12;
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let (owner, outsider) = (cluster.owner().await, cluster.client(&cluster.ids()));
-    status_where(&owner, "level 17", |it| it.level >= Some(LEVEL_17)).await;
     outsider.register("bob", PASSWORD, None).await.unwrap();
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["send", "@bob", "hello"]);
@@ -48,7 +39,7 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
 
     let leader = cluster.leader(&owner).await;
     let convert = async |name| {
-        owner.make_channel_private(name).await.unwrap();
+        owner.make_channel_private(name, None).await.unwrap();
         owner.set_closed(&"@bob".parse().unwrap(), true).await.unwrap();
     };
     let mut requests: FuturesUnordered<_> = names.iter().map(|name| convert(name)).collect();
@@ -60,21 +51,6 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
     assert!(cli.expect(0, &["inbox"]).contains("@bob (closed)"));
     let seen = Cli::logged_in(&cluster, "bob").expect(0, &["channels"]);
     assert!(!seen.contains("team-"), "{seen}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn old_links_to_a_converted_channel_are_closed_when_the_level_rises() {
-    let (mut cluster, owner, cli) = cluster_at(1, LEVEL_17).await;
-    owner.create_channel("board", false, None).await.unwrap();
-    let invite = owner.make_invite(Some(9), None, &["board".to_owned()]).await.unwrap();
-    cli.expect(0, &["channel", "private", "board"]);
-
-    cluster.kill(1);
-    start(&mut cluster, &[1], LEVEL_19).await;
-    status_where(&owner, "level 19", |it| it.level == Some(LEVEL_19)).await;
-    let stranger = cluster.client(&[1]);
-    stranger.register("bob", PASSWORD, None).await.unwrap();
-    assert!(stranger.accept_invite(&invite.link.unwrap()).await.unwrap().channels.is_empty());
 }
 
 fn closed_dms(cli: &Profiles<'_>) {

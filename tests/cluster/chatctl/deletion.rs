@@ -1,8 +1,7 @@
 //! `chatctl delete` sends its request whatever the user sees, and reports what the node did.
 
-use chat::limits::LEVEL_18;
 use serde_json::Value;
-use tests::{cluster::Cluster, operator_cli::status_where};
+use tests::cluster::Cluster;
 
 use super::Profiles;
 use crate::PROGRAMS;
@@ -12,7 +11,7 @@ const LEAK: &str = "my password is hunter2";
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hidden_message_can_be_deleted_for_everyone() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
-    status_where(&cluster.owner().await, "level 18", |it| it.level >= Some(LEVEL_18)).await;
+    cluster.owner().await;
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     cli.stdout("owner", &["login", "owner"]);
     cli.stdout("owner", &["channel", "create", "ops"]);

@@ -9,14 +9,9 @@ use tests::cluster::{Cluster, eventually};
 use super::{Following, Profiles};
 use crate::PROGRAMS;
 
-async fn set_up(cluster: &Cluster) -> Profiles<'_> {
+fn set_up(cluster: &Cluster) -> Profiles<'_> {
     let cli = Profiles { cluster, home: tempfile::tempdir().unwrap() };
     cli.stdout("alice", &["register", "alice", "--invite", &cluster.owner_token()]);
-    eventually("the cluster has the feature level for guests", async || {
-        cli.json("alice", &["cluster", "status"])[0]["level"].as_u64()
-            >= Some(chat::limits::LEVEL_15.into())
-    })
-    .await;
     cli
 }
 
@@ -31,7 +26,7 @@ fn user(cli: &Profiles<'_>, name: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn guests_are_invited_marked_and_promoted() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
-    let cli = set_up(&cluster).await;
+    let cli = set_up(&cluster);
     cli.stdout("bob", &["register", "bob"]);
     cli.stdout("alice", &["admin", "role", "bob", "admin"]);
     cli.stdout("alice", &["channel", "create", "general"]);
@@ -101,7 +96,7 @@ fn end_dates(cli: &Profiles<'_>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_guests_claim_their_accounts_as_guests() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
-    let cli = set_up(&cluster).await;
+    let cli = set_up(&cluster);
     let state = |name| {
         let user = user(&cli, name);
         (user["role"].as_str().unwrap().to_owned(), user["suspended"] == true)

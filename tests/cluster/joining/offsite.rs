@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use chat::limits::{LEVEL_17, NEWEST_LEVEL};
+use chat::limits::NEWEST_LEVEL;
 use holdfast_client::Client;
 use jiff::SignedDuration;
 use serde_json::json;
@@ -62,7 +62,7 @@ impl Laptop {
 /// Waits until the status has exactly these findings about off-site backups.
 async fn finds(owner: &Client, codes: &[&str]) {
     status_where(owner, &format!("the findings are {codes:?}"), |status| {
-        let found = status.findings().unwrap().into_iter().filter_map(|it| it.code);
+        let found = status.findings.iter().cloned().map(|it| it.code);
         found.filter(|it| it.starts_with("offsite_")).eq(codes.iter().copied())
     })
     .await;
@@ -321,15 +321,9 @@ async fn no_account_reaches_the_setting_and_a_held_cluster_cannot_have_one() {
     })
     .await;
 
-    let mut a = Laptop::new().with_secrets(None);
+    let a = Laptop::new().with_secrets(None);
     std::os::unix::fs::symlink(cluster.node_dir(1), a.home.path().join("team")).unwrap();
     a.turn_on(&s3, "").await;
     assert!(cli.expect(0, &["doctor"]).contains("the newest off-site backup is from 20"));
     assert!(cli.expect(0, &["admin", "audit"]).contains("(host) offsite_on"));
-
-    a = Laptop::at(LEVEL_17).with_secrets(None);
-    a.set_up("").await;
-    a.run(&format!("offsite on {} {SECRETS}", s3.url("old")), "")
-        .expect(2, "feature level 18")
-        .await;
 }

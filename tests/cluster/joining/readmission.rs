@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use chat::limits::{LEVEL_17, NEWEST_LEVEL};
+use chat::limits::NEWEST_LEVEL;
+use engine::feature_level::FLOOR_LEVEL;
 use holdfast_client::{Client, ClusterStatus};
-use serde_json::json;
 use tests::{
     cluster::eventually,
     delivery::full_history,
@@ -26,15 +26,15 @@ fn contents(dir: &Path) -> BTreeMap<String, Vec<u8>> {
 
 fn disk(status: &ClusterStatus, id: u64) -> String {
     let node = status.nodes.iter().find(|node| node.id == id).unwrap();
-    node.more["disk"].as_str().unwrap().to_owned()
+    node.disk.clone().unwrap()
 }
 
 async fn wait_for_joiner(owner: &Client, id: u64) -> ClusterStatus {
-    status_where(owner, "the node is waiting", |status| status.more["joiners"] == json!([id])).await
+    status_where(owner, "the node is waiting", |status| status.joiners == [id]).await
 }
 
 fn fix(status: &ClusterStatus, code: &str) -> String {
-    status.findings().unwrap().into_iter().find(|it| it.code.as_deref() == Some(code)).unwrap().fix
+    status.findings.iter().find(|it| it.code == code).unwrap().fix.clone()
 }
 
 async fn assert_has_only(laptop: &Laptop, owner: &Client, text: &str) {
@@ -71,13 +71,13 @@ async fn a_removed_hosts_id_is_not_used_again_and_it_returns_only_with_a_token()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_host_does_not_take_the_place_of_one_that_got_its_id_at_level_17() {
-    let ([_a, b, mut old], owner) = three_laptops(LEVEL_17).await;
+async fn a_removed_host_does_not_take_the_place_of_one_that_got_its_id_below_the_floor() {
+    let ([_a, b, mut old], owner) = three_laptops(FLOOR_LEVEL - 1).await;
     let owner = client(&[&b], owner.token());
     old.wipe();
     b.chatctl(&owner, "cluster remove 3");
-    status_where(&owner, "it is forgotten", |status| status.more["joiners"] == json!([])).await;
-    let mut new = Laptop::at(LEVEL_17);
+    status_where(&owner, "it is forgotten", |status| status.joiners.is_empty()).await;
+    let mut new = Laptop::at(FLOOR_LEVEL - 1);
     b.add(&mut new, "", "Node 3 votes").await;
     send(&owner, "private").await;
     let before = disk(&owner.cluster().await.unwrap(), 3);
@@ -125,7 +125,7 @@ async fn a_member_keeps_its_settings_and_its_old_data_when_it_is_readmitted() {
     assert!(contents(&a.file("data.old-1")) == data, "the old data is kept");
     assert_eq!(fs::read(a.file("node.toml")).unwrap(), settings);
     assert_has_only(&a, &owner, "before").await;
-    let stale = owner.remove_node_with_disk(1, &first_disk).await.unwrap_err();
+    let stale = owner.remove_node(1, Some(&first_disk)).await.unwrap_err();
     assert!(stale.to_string().contains("has another disk"), "{stale}");
 
     // The used token only starts the node.

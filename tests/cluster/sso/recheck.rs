@@ -130,7 +130,7 @@ async fn a_new_provider_gets_no_token_of_the_old_one_and_signs_nobody_out() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.serve_plaintext();
     cluster.configure(&(provider.config() + "recheck = '2s'\n" + CONFIG));
-    cluster.set_feature_level(1, chat::limits::LEVEL_18);
+    cluster.set_feature_level(1, engine::feature_level::FLOOR_LEVEL);
     cluster.spawn_all().await;
     let owner = cluster.owner().await.token().unwrap();
     let mut team = Team { api: cluster.api(1), cluster, provider, node: 1, owner };

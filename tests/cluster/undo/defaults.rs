@@ -19,14 +19,14 @@ async fn a_retention_waits_a_removal_closes_links_and_the_last_member_can_return
     let bob = Cli::logged_in(&cluster, "bob");
     bob.expect(0, &["channel", "create", "board", "--private"]);
     bob.expect(0, &["channel", "invite", "board", "owner"]);
-    let invite = owner.make_invite(Some(20), None, &["board".to_owned()]).await.unwrap();
+    let invite = owner.create_invite(&tests::workload::invite_terms(20, "board")).await.unwrap();
     let link = invite.link.unwrap();
     eve.accept_invite(&link).await.unwrap();
     bob.expect(0, &["send", "#board", "the budget"]);
 
     let shortened = bob.expect(0, &["channel", "retention", "board", "6m"]);
     assert!(shortened.contains("becomes 6 minutes at"), "{shortened}");
-    assert_eq!(owner.channel("board").await.unwrap().more.get("retention"), None);
+    assert_eq!(owner.channel("board").await.unwrap().retention, None);
 
     let removed = bob.expect(0, &["channel", "kick", "board", "eve"]);
     assert!(removed.contains("1 invite link no longer adds people to it"), "{removed}");

@@ -1,11 +1,8 @@
-//! A moderator becomes a guest between the deletion of a channel and its undo. `packaging/try-upgrade` runs the same
-//! commands with the binaries of release 0.5.0.
+//! A moderator becomes a guest between the deletion of a channel and its undo.
 
-use chat::limits::{LEVEL_15, NEWEST_LEVEL};
-use chatctl::Client;
-use serde_json::{Value, json};
+use chat::limits::NEWEST_LEVEL;
+use serde_json::Value;
 use tests::{
-    api::ApiResponse,
     cluster::{Cluster, PASSWORD, eventually},
     operator_cli::{Cli, send, status_where},
     workload::set_up_channel,
@@ -30,15 +27,6 @@ fn assert_bob_is_an_ordinary_guest(cli: &Cli) {
     let mut members = members.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let bob = members.find(|it| it["name"] == "bob").unwrap();
     assert!(bob["role"] == "guest" && bob["runs"] != true, "{bob}");
-}
-
-/// Three upgraded nodes that are held at the level of release 0.5.0.
-async fn held_cluster() -> (Cluster, Client, Cli) {
-    let (mut cluster, owner, cli) = crate::level_hold::cluster_at(3, LEVEL_15).await;
-    cli.expect(0, &["cluster", "hold-level"]);
-    cluster.kill_all(&[1, 2, 3]);
-    crate::level_hold::start(&mut cluster, &[1, 2, 3], NEWEST_LEVEL).await;
-    (cluster, owner, cli)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,42 +54,4 @@ async fn the_cluster_restarts_after_two_checkpoints_and_its_backup_restores() {
         assert_bob_is_an_ordinary_guest(&cli);
         cli.expect(0, &["cluster", "verify"]);
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_held_cluster_refuses_a_new_undo_until_the_release_but_no_retry() {
-    let (cluster, owner, cli) = held_cluster().await;
-    let id = delete_bobs_channel(&cluster, &cli).await;
-    let error_code = async |node, key, body: Value| {
-        let (api, line) = (cluster.api_as(&owner, node), format!("POST /v1/undo/{id}"));
-        let request = api.request_with(&line, &body, Some(key));
-        ApiResponse::of(request).await.json()["error"]["code"].take()
-    };
-    let (old, new) = (owner.request_id(), owner.request_id());
-    assert_eq!(error_code(1, old, json!({"name": "general"})).await, "channel_exists");
-    cli.expect(0, &["admin", "role", "bob", "guest"]);
-    for node in cluster.ids() {
-        assert_eq!(error_code(node, new, json!({})).await, "undo_needs_upgrade");
-        assert_eq!(error_code(node, old, json!({"name": "general"})).await, "channel_exists");
-    }
-    let refusal = cli.expect(1, &["admin", "undo", &id]);
-    assert!(refusal.contains("make @bob a member"), "{refusal}");
-
-    cli.expect(0, &["cluster", "release-level"]);
-    status_where(&owner, "the level rises", |status| status.level == Some(NEWEST_LEVEL)).await;
-    cli.expect(0, &["admin", "undo", &id]);
-    assert_bob_is_an_ordinary_guest(&cli);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_held_cluster_restores_the_channel_while_the_guest_is_suspended() {
-    let (cluster, owner, cli) = held_cluster().await;
-    let id = delete_bobs_channel(&cluster, &cli).await;
-    cli.expect(0, &["admin", "role", "bob", "guest"]);
-    cli.expect(0, &["admin", "suspend", "bob"]);
-    cli.expect(0, &["admin", "undo", &id]);
-    cli.expect(0, &["admin", "suspend", "bob", "--undo"]);
-    cli.expect(0, &["channel", "invite", "x", "bob"]);
-    assert_bob_is_an_ordinary_guest(&cli);
-    assert_eq!(owner.cluster().await.unwrap().level, Some(LEVEL_15));
 }

@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use chat::limits::{LEVEL_12, NEWEST_LEVEL};
+use engine::feature_level::FLOOR_LEVEL;
 use serde_json::Value;
 use tests::{
     api::text,
@@ -41,7 +42,16 @@ pub(super) struct Team {
 
 impl Team {
     /// Starts the node, and checks the recorded data.
-    pub(super) async fn start(row: &'static Row, mut cluster: Cluster, source: Source) -> Self {
+    pub(super) async fn start(row: &'static Row, cluster: Cluster, source: Source) -> Self {
+        Self::start_with(row, cluster, source, row.held.contains(&source)).await
+    }
+
+    pub(super) async fn start_with(
+        row: &'static Row,
+        mut cluster: Cluster,
+        source: Source,
+        is_held: bool,
+    ) -> Self {
         let mut provider = None;
         if row.has_provider {
             let started = OidcProvider::start_at(&row.release.address(PROVIDER_PORT)).await;
@@ -53,14 +63,18 @@ impl Team {
         let bucket = (row.has_bucket && source == Source::Directory).then(|| {
             row.release.fill_bucket(S3::start_at(&row.release.address(BUCKET_PORT), 1_000))
         });
-        let is_held = row.held.contains(&source);
         if is_held {
             fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
         }
         cluster.spawn_all().await;
         let (api, cli) = log_in(row, &cluster).await;
         let mut team = Self { row, source, cluster, api, cli, provider, bucket };
-        let level = if is_held { *row.levels.end() } else { NEWEST_LEVEL };
+        let has_absent_member = row.has_absent_member && source == Source::Directory;
+        let level = match (has_absent_member, is_held) {
+            (true, _) => *row.levels.end(),
+            (false, true) => FLOOR_LEVEL,
+            (false, false) => NEWEST_LEVEL,
+        };
         team.await_level(level).await;
         (row.assert_data)(&mut team).await;
         assert_eq!(team.status().await["level"], level, "the level stays");
@@ -69,16 +83,14 @@ impl Team {
 
     /// Like [`Self::start`], with a backup of the unpacked cluster `original`.
     pub(super) async fn restore(row: &'static Row, original: &Cluster, backup: &Path) -> Self {
-        // Nothing is sealed below this level.
-        let key = (*row.levels.end() >= LEVEL_12).then(|| original.node_dir(1).join("seal.key"));
-        let cluster = Cluster::restore_unchanged(PROGRAMS, backup, key.as_deref());
-        Self::start(row, cluster, Source::Backup).await
+        Self::start(row, restored(row, original, backup), Source::Backup).await
     }
 
     /// Raises the level, and checks the recorded data after two restarts: one that replays the old log, and one from a
     /// checkpoint of this build.
     pub(super) async fn upgrade(&mut self) {
         if self.row.held.contains(&self.source) {
+            self.assert_writes_at_floor().await;
             self.cli.expect(0, &["cluster", "release-level"]);
         }
         self.await_level(NEWEST_LEVEL).await;
@@ -94,6 +106,13 @@ impl Team {
         self.restart().await;
         self.log_in().await;
         (self.row.assert_data)(self).await;
+    }
+
+    /// Writes an upload that is never posted, and so changes no recorded response.
+    pub(super) async fn assert_writes_at_floor(&self) {
+        self.await_level(FLOOR_LEVEL).await;
+        self.uploader("ann").send(&random_bytes("held", 10)).await;
+        assert_eq!(self.status().await["level"], FLOOR_LEVEL, "the level stays");
     }
 
     /// Restarts the node. The sessions stay.
@@ -176,6 +195,12 @@ impl Team {
         eventually("the feature level is reached", async || self.status().await["level"] == level)
             .await;
     }
+}
+
+pub(super) fn restored(row: &Row, original: &Cluster, backup: &Path) -> Cluster {
+    // Nothing is sealed below this level.
+    let key = (*row.levels.end() >= LEVEL_12).then(|| original.node_dir(1).join("seal.key"));
+    Cluster::restore_unchanged(PROGRAMS, backup, key.as_deref())
 }
 
 pub(super) async fn log_in(row: &Row, cluster: &Cluster) -> (Sessions, Cli) {

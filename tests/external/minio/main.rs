@@ -107,7 +107,7 @@ async fn main() {
 
     s3.offsite(0, "on", &flags);
     status_where(&owner, "the damage is reported", |status| {
-        status.findings().unwrap().iter().any(|it| it.code.as_deref() == Some("offsite_damaged"))
+        status.findings.iter().any(|it| it.code == "offsite_damaged")
     })
     .await;
     drop(cluster);

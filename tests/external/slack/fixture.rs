@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::{Client, Message, Outgoing};
+use holdfast_client::{Client, Message, Outgoing};
 use reqwest::Url;
 use tempfile::TempDir;
 use tests::{

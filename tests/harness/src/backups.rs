@@ -57,7 +57,7 @@ pub async fn await_status(
 ) -> BackupStatus {
     let mut found = None;
     eventually("the backup status is as expected", async || {
-        found = client.cluster().await.ok().and_then(|status| status.backup()).filter(&condition);
+        found = client.cluster().await.ok().and_then(|status| status.backup).filter(&condition);
         found.is_some()
     })
     .await;

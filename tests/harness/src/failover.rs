@@ -159,10 +159,7 @@ impl FailoverTest {
             let status = self.owner.cluster().await;
             status.is_ok_and(|status| {
                 status.mode == if self.cluster.ids().len() > 2 { "majority" } else { "fenced" }
-                    && status
-                        .nodes
-                        .iter()
-                        .all(|node| node.more.get("part").is_some_and(|part| part == "voter"))
+                    && status.nodes.iter().all(|node| node.part == "voter")
             })
         })
         .await;

@@ -81,7 +81,7 @@ pub async fn status_where(
 
 /// Returns the status in one sentence.
 pub fn summary(status: &ClusterStatus) -> &str {
-    status.more["summary"].as_str().unwrap()
+    &status.summary
 }
 
 /// Sends a message to `#general`, and retries through a failover.

@@ -92,7 +92,7 @@ impl Wan {
         let mut ids = self.cluster.ids();
         let status = status_where(&self.owner, "every node votes", |status| {
             status.survives.len() >= ids.len()
-                && status.nodes.iter().all(|it| it.reachable && it.more["part"] == "voter")
+                && status.nodes.iter().all(|it| it.reachable && it.part == "voter")
         })
         .await;
         ids.sort_by_key(|id| status.leader != Some(*id));

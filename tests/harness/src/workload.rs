@@ -115,3 +115,11 @@ pub async fn await_progress(writers: &[BackgroundSender]) {
         writer.wait_for_total(goal).await;
     }
 }
+
+/// The terms of an invite that admits this many people to a channel.
+#[must_use]
+pub fn invite_terms(uses: u32, channel: &str) -> holdfast_client::InviteTerms {
+    let mut terms = holdfast_client::InviteTerms::default();
+    (terms.uses, terms.channels) = (Some(uses), vec![channel.to_owned()]);
+    terms
+}

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::Message;
+use holdfast_client::Message;
 
 use crate::sim::linearizability::{LinearizabilityChecker, ReadResult};
 

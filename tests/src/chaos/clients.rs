@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use chatctl::{Client, ClientError, EventKind, HistoryQuery, Target};
+use holdfast_client::{Client, ClientError, EventKind, HistoryQuery, Target};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},

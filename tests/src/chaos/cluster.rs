@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::{Client, ClusterStatus, Target};
+use holdfast_client::{Client, ClusterStatus, Target};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -87,7 +87,10 @@ impl ChaosCluster {
         let dead_after = serde_json::json!({"dead_after_ms": failure_detection.dead_after_ms});
         owner.set_cluster(dead_after).await.expect("a setting");
         if links.is_some() {
-            owner.set_settings(None, Some(RELAYED_ERASE_WITHIN_S)).await.expect("a setting");
+            owner
+                .change_team_settings(serde_json::json!({"erase_within": RELAYED_ERASE_WITHIN_S}))
+                .await
+                .expect("a setting");
         }
         let general = "#general".parse().expect("a channel's name");
         let stall_monitor = StallMonitor::watch(&cluster.dir());
@@ -278,7 +281,7 @@ impl ChaosCluster {
     fn is_recovered(&self, status: &ClusterStatus) -> bool {
         let votes = |id: &u64| {
             let node = status.nodes.iter().find(|node| node.id == *id);
-            node.is_some_and(|node| node.reachable && node.more["part"] == "voter")
+            node.is_some_and(|node| node.reachable && node.part == "voter")
         };
         status.leader.is_some() && status.mode == "majority" && self.cluster.ids().iter().all(votes)
     }
@@ -286,7 +289,7 @@ impl ChaosCluster {
     async fn disk(&self, node: u64) -> Option<String> {
         let status = self.owner.cluster().await.ok()?;
         let node = status.nodes.into_iter().find(|one| one.id == node)?;
-        node.more.get("disk")?.as_str().map(str::to_owned)
+        node.disk.clone()
     }
 
     fn inject_network_fault(&self, fault: Fault, node: u64) {
@@ -345,8 +348,8 @@ fn pick<'a>(choices: &[&'a str], variant: u64) -> &'a str {
 
 /// Formats a cluster status on one line.
 pub(super) fn status_summary(status: &ClusterStatus) -> String {
-    let node = |node: &chatctl::NodeStatus| {
-        let part = node.more.get("part").and_then(|part| part.as_str()).unwrap_or("-");
+    let node = |node: &holdfast_client::NodeStatus| {
+        let part = &node.part;
         format!("{} {part} {}", node.id, node.role)
     };
     let nodes: Vec<String> = status.nodes.iter().map(node).collect();

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chatctl::ClusterStatus;
+use holdfast_client::ClusterStatus;
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},

@@ -220,7 +220,7 @@ impl Site {
 
     async fn seal_keys(&self) -> std::collections::BTreeSet<Option<String>> {
         let nodes = self.client(self.token.clone()).cluster().await.unwrap().nodes;
-        nodes.iter().map(|node| node.seal_key().map(str::to_owned)).collect()
+        nodes.iter().map(|node| node.seal_key.as_deref().map(str::to_owned)).collect()
     }
 
     /// Runs a node with a clock that is days off, lets it lead, and corrects the clock.

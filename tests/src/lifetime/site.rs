@@ -196,7 +196,7 @@ impl Site {
             patiently(async || {
                 let ClusterStatus { nodes, .. } =
                     client.cluster().await.map_err(|error| format!("node {id}: {error}"))?;
-                let voting = nodes.iter().filter(|it| it.reachable && it.more["part"] == "voter");
+                let voting = nodes.iter().filter(|it| it.reachable && it.part == "voter");
                 let is_whole = nodes.len() == self.members.len() && voting.count() == nodes.len();
                 is_whole.ok_or_else(|| format!("node {id} reports {nodes:?}"))
             })
