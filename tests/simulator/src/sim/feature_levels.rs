@@ -17,11 +17,10 @@ use super::{
 };
 
 /// Returns the lowest feature level that a seed's initial builds may have. Half of the seeds start like a new cluster.
-/// The others may upgrade: without lineages, with them, or from history files of the old layout.
+/// The others may upgrade, some from history files of the old layout. Every build compares lineages, as real ones do.
 pub(super) const fn oldest_build(seed: u64) -> u16 {
     match seed % 8 {
-        0 => 1,
-        1 | 2 => LINEAGE_LEVEL,
+        0..=2 => LINEAGE_LEVEL,
         7 => LEVEL_15 - 1,
         _ => NEWEST_LEVEL,
     }
@@ -39,8 +38,7 @@ pub(crate) struct Levels {
 impl Levels {
     pub(super) const fn new(oldest_build: u16) -> Self {
         let newest = match oldest_build {
-            ..LINEAGE_LEVEL => LINEAGE_LEVEL - 1,
-            LINEAGE_LEVEL => LINEAGE_LEVEL + 1,
+            LINEAGE_LEVEL => LINEAGE_LEVEL + 2,
             NEWEST_LEVEL => NEWEST_LEVEL,
             _ => LEVEL_15,
         };
@@ -89,13 +87,11 @@ impl World {
             self.rng.chance(self.mix.upgrade_per_mille)
         };
         let is_older = !self.is_healed && self.rng.chance(self.mix.downgrade_per_mille);
-        // The peer protocol keeps builds that compare lineages apart from those that do not.
-        let oldest = if newest < LINEAGE_LEVEL { 1 } else { LINEAGE_LEVEL };
         let build = &mut self.node_mut(id).build;
         if is_newer {
             *build = newest.min(*build + 1);
         } else if is_older {
-            *build = oldest.max(*build - 1);
+            *build = LINEAGE_LEVEL.max(*build - 1);
         }
     }
 
