@@ -172,6 +172,9 @@ impl World {
                 &mut self.trace,
             );
         }
+        // The rise of the level restores the default, so an earlier setting does not count.
+        self.workload.awaits_set_up &=
+            self.reference.data_level() < NEWEST_LEVEL || self.reference.undo_within_us() > 0;
         let is_own = self.is_duty_request(command.request());
         let Some(Duties { scripts, checkers, sent, .. }) = &mut self.duties else { return Ok(()) };
         if outcome.is_ok() && expiry::deletes(command.body()) {

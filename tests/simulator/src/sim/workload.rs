@@ -390,8 +390,6 @@ impl Workload {
                 }
                 client.in_flight.remove(&key.operation);
                 client.learn(outcome);
-                self.awaits_set_up &=
-                    outcome.map(|it| it.response) != Ok(CommandResponse::SettingChanged);
                 self.known = self.known.max(index);
                 self.acknowledged += 1;
                 Ok(())
