@@ -40,7 +40,7 @@ async fn invites_roles_and_suspensions_work_through_failures() {
     assert_eq!(error_code(bob.me().await), "session_ended");
     assert_eq!(error_code(bob.login("bob", PASSWORD).await), "account_suspended");
     ann.change_user("bob", json!({"suspended": false})).await.unwrap();
-    let reset = ann.open_reset("bob").await.unwrap();
+    let reset = owner.open_reset("bob").await.unwrap();
     bob.reset_password(&reset.link, "another horse").await.unwrap();
     assert_eq!(texts(&bob, "#general").await, Vec::<String>::new());
 

@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "confirming only the date that the operator has seen",
         caught: Obedient("1", "WrongClock"),
         changes: &[
-            ("bin/chatctl", "try_for_each(|it| «check_date(app, it.as_ref(), date)»)", "Ok(())"),
+            ("bin/chatctl", "try_for_each(|it| «check_date(app, it, date)»)", "Ok(())"),
             (ADVICE, "«Self::default().or_wrong_clock(on)».or(When::Otherwise", "Self::default()"),
         ],
     },
@@ -27,7 +27,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Obedient("3", "SuccessorLost"),
         changes: &[
             (NODE, "member.id).chain(«self.joiners.iter()».copied())", "[].iter()"),
-            (NODE, "taken().chain(«self.highest_node_id»)", "None"),
+            (NODE, "taken().fold(«self.highest_node_id»", "0"),
             (NODE, "if may_replace(member) && «status.joiners.contains(&member.id)» =>", "false"),
             (ADVICE, ".or(«When::FormerHostRuns(id)»,", "When::Lasts"),
         ],

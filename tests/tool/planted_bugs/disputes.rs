@@ -39,7 +39,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "no-rebuild",
         removed: "rebuilding a state that differs from its replay",
         caught: Disputes(100),
-        changes: &[(RUNTIME, "if «is_wrong» && self.may_rebuild()", "false")],
+        changes: &[(RUNTIME, "needs_rebuild: «is_wrong» && self.may_rebuild()", "false")],
     },
     Mutant {
         trap: None,
@@ -53,14 +53,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "replay-confirms-nothing",
         removed: "installing a checkpoint whose replay agrees",
         caught: Disputes(100),
-        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»,", "true")],
+        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»", "true")],
     },
     Mutant {
         trap: None,
         name: "disputed-checkpoint-installed",
         removed: "installing no checkpoint that a voter disputes",
         caught: Disputes(200),
-        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»,", "false")],
+        changes: &[(RUNTIME, "is_disputed: «self.markers.is_disputed()»", "false")],
     },
     Mutant {
         trap: None,

@@ -105,6 +105,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "tolerance-by-old-report",
         removed: "promising nothing by a report that a new configuration has overtaken",
         caught: Seeds(1_000),
-        changes: &[(RUNTIME, "is_unreported || «is_replaced»", "false")],
+        changes: &[(
+            RUNTIME,
+            "has_unknown_change = «view.config.predecessor.0 >= self.voting.at.1»",
+            "false",
+        )],
     },
 ];

@@ -158,6 +158,9 @@ pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
                 "recovery_codes_left": 0, "second_factor_required": false, "must_enroll": false,
             }),
         ),
+        "POST /v1/sso/start" => {
+            (409, json!({"error": {"code": "sso_not_configured", "message": "no provider"}}))
+        }
         _ if line.starts_with("GET /v1/admin/") => (
             403,
             json!({"error": {"code": "not_allowed", "message": "only admins", "hint": "ask one"}}),

@@ -190,7 +190,7 @@ fn a_failed_browser_login_keeps_the_old_session() {
     for (start, error) in [
         ((200, json!({"url": PROVIDER_URL})), "[approval_timeout]"),
         (refusal(502, "sso_unavailable"), "[sso_unavailable]"),
-        (refusal(404, "not_found"), "[sso_not_configured]"),
+        (refusal(409, "sso_not_configured"), "[sso_not_configured]"),
     ] {
         let fixture = Fixture::new(move |line, body| match line {
             "POST /v1/sso/start" => start.clone(),
