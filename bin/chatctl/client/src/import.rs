@@ -24,7 +24,7 @@ use crate::{
 pub const IMPORT_STEPS_MAX: usize = 256;
 /// The JSON of one request's steps: below a node's default limit on request bodies.
 const BATCH_BYTES_MAX: usize = 120 << 10;
-/// Consecutive requests that may time out without progress before [`Client::import_steps`] fails.
+/// Consecutive requests that may time out without progress before [`Client::import_sourced_steps`] fails.
 const TIMEOUTS_MAX: usize = 3;
 
 /// The progress of the running import.
