@@ -203,6 +203,7 @@ fn doctor_reports_each_check_with_its_fix() {
         "login PASS",
         "version PASS",
         "nodes WARN",
+        "disk PASS",
         "backup WARN",
         "quorum WARN",
     ];
