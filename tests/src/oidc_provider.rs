@@ -27,7 +27,7 @@ pub use sso_provider::{CLIENT_ID, CLIENT_SECRET, StandIn};
 use tempfile::NamedTempFile;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, eventually};
 
 /// The provider's name in [`OidcProvider::config`].
 pub const LABEL: &str = "Stand-in";
@@ -74,7 +74,14 @@ impl OidcProvider {
     /// # Panics
     /// When it cannot listen, or cannot write the client secret.
     pub async fn start_at(address: &str) -> Self {
-        let listener = TcpListener::bind(address).await.expect("a free port");
+        // A dropped provider's task closes its listener a moment later.
+        let mut listener = None;
+        eventually(&format!("{address} is free"), async || {
+            listener = TcpListener::bind(address).await.ok();
+            listener.is_some()
+        })
+        .await;
+        let listener = listener.expect("the wait has ended");
         let issuer = format!("http://{}", listener.local_addr().expect("an address"));
         let stand_in = Mutex::new(StandIn::new(&issuer));
         let shared = Arc::new(Shared {
