@@ -1,4 +1,4 @@
-//! The promises of the README, with several nodes in one process.
+//! The promises of the guide, with several nodes in one process.
 
 use std::{
     assert_matches, fs,

@@ -54,6 +54,7 @@ pub fn manual() -> Vec<(String, String)> {
         "tests/README.md",
         "wal/README.md",
         "replication/runtime/README.md",
+        "replication/runtime/GUIDE.md",
         "SECURITY.md",
     ];
     let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));

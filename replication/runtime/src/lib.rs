@@ -2,6 +2,9 @@
 //!
 #![cfg_attr(feature = "tokio", doc = include_str!("../README.md"))]
 
+#[cfg(feature = "tokio")]
+#[doc = include_str!("../GUIDE.md")]
+pub mod guide {}
 mod machine;
 #[cfg(feature = "tokio")]
 mod replicated_log;

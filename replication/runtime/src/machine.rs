@@ -24,8 +24,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// version still serves.
     const FLOOR_LEVEL: u16 = 0;
 
-    /// Whether the state is a database in [`Chunks::directory`], instead of a value in memory. The crate's section
-    /// [A state on disk](crate#a-state-on-disk) has the rules.
+    /// Whether the state is a database in [`Chunks::directory`], instead of a value in memory. The guide's section
+    /// [A state on disk](crate::guide#a-state-on-disk) has the rules.
     ///
     /// Such a state implements [`flush`](Self::flush) and [`reopen`](Self::reopen), and has no [`live`](Self::live)
     /// commands. Its clones are read-only snapshots as of the last `flush`, which other threads read meanwhile.
@@ -103,7 +103,7 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// much faster under load. Such a state has no [`live`](Self::live) commands.
     ///
     /// If the program already has a cluster, raise `Options::level`, and return true only from that level on, in every
-    /// later version too. The crate's section [Shared entries](crate#shared-entries) has the rules.
+    /// later version too. The guide's section [Shared entries](crate::guide#shared-entries) has the rules.
     #[must_use]
     fn shares_entries(_level: u16) -> bool {
         false
