@@ -55,6 +55,14 @@ impl StateMachine for Map {
                 .collect(),
         ))
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 pub(crate) fn run(dir: &Path) -> Result<()> {

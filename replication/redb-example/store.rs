@@ -188,6 +188,11 @@ impl StateMachine for Store {
     fn is_canonical(&self, _level: u16) -> bool {
         true
     }
+
+    /// The node compares the rows through their canonical bytes.
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.sessions != loaded.sessions).then(|| "the sessions".to_owned())
+    }
 }
 
 pub(crate) fn options(directory: impl AsRef<Path>) -> Options {

@@ -75,6 +75,14 @@ impl StateMachine for Probe {
     fn hash(&self) -> Option<u64> {
         Some(self.hash)
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 #[tokio::test]

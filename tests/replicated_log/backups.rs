@@ -152,6 +152,14 @@ impl StateMachine for Level {
             .then_some(Self(level))
             .ok_or_else(|| CheckpointError::malformed(level))
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.0 != loaded.0).then(|| "the level".to_owned())
+    }
 }
 
 #[tokio::test]

@@ -54,6 +54,10 @@ impl<const BUG: char> StateMachine for Counter<BUG> {
     fn live(&self) -> IndexSet {
         (1..=self.0).filter(|_| BUG == 'l').collect()
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
 }
 
 async fn survives<const BUG: char>(cause: &str) {

@@ -43,6 +43,14 @@ impl StateMachine for Kept {
     fn live(&self) -> IndexSet {
         self.0.iter().copied().collect()
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.0 != loaded.0).then(|| "the indexes".to_owned())
+    }
 }
 
 type Mistake = fn(&mut Options);

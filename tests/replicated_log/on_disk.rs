@@ -94,6 +94,10 @@ impl StateMachine for Rows {
     fn live(&self) -> IndexSet {
         (self.rows == b"live").then_some(2).into_iter().collect()
     }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 /// A fault that lasts until this is dropped.

@@ -72,6 +72,10 @@ impl<const FROM: u16> StateMachine for List<FROM> {
     fn live(&self) -> IndexSet {
         self.0.iter().filter(|it| it.1 == b"live").map(|it| it.0).collect()
     }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.0 != loaded.0).then(|| "the list".to_owned())
+    }
 }
 
 /// The commands that an observer has seen.

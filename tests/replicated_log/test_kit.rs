@@ -62,6 +62,15 @@ impl StateMachine for Sloppy {
     fn live(&self) -> IndexSet {
         self.live.iter().copied().collect()
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    /// The test kit must find the mistakes without this help.
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 #[test]

@@ -60,6 +60,11 @@ impl<const DROPS: bool, const IS_CANONICAL: bool> StateMachine for Note<DROPS, I
     fn live(&self) -> IndexSet {
         self.index.into_iter().collect()
     }
+
+    /// Only the bytes show what the loader drops.
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 pub(super) async fn open<S: StateMachine + Default>(directory: &Path) -> ReplicatedLog<S> {

@@ -51,6 +51,10 @@ impl<const SHARES: bool> StateMachine for Sum<SHARES> {
     fn is_canonical(&self, _level: u16) -> bool {
         true
     }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.0 != loaded.0).then(|| "the sum".to_owned())
+    }
 }
 
 impl<const SHARES: bool> Node for ReplicatedLog<Sum<SHARES>> {

@@ -85,19 +85,16 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// A node reads each new checkpoint back, and compacts its log only if [`hash`](Self::hash), [`live`](Self::live)
     /// and this method find no difference. Implement it with `==`, because a hash that is itself stored in the
     /// checkpoint misses a field that is not. The name appears in logs, so it must contain no confidential data.
-    fn difference(&self, _loaded: &Self) -> Option<String> {
-        None
-    }
+    fn difference(&self, loaded: &Self) -> Option<String>;
 
     /// Declares that the checkpoint of this state is canonical: every node and every version of the application encodes
     /// it to the same bytes, also after loading it. `level` is the cluster's feature level at that checkpoint.
     ///
     /// A node encodes each loaded state again, and compares its checkpoints with those of the voters. If this returns
     /// true, it relies on a checkpoint only after a second computation has given the same bytes. A version whose loader
-    /// drops a field then destroys nothing, and a damaged state is rebuilt. Otherwise a mismatch is only a warning.
-    fn is_canonical(&self, _level: u16) -> bool {
-        false
-    }
+    /// drops a field then destroys nothing, and a damaged state is rebuilt. Otherwise a mismatch is only a warning,
+    /// and the log is purged nevertheless. Return false only if the bytes can vary, as those of a `HashMap` do.
+    fn is_canonical(&self, level: u16) -> bool;
 
     /// Whether concurrent commands may share a log entry, and so an index and a time, at this feature level. That is
     /// much faster under load. Such a state has no [`live`](Self::live) commands.
@@ -200,3 +197,53 @@ impl Default for Times {
         Self { log_time_us: 0, checkpoint_due_us: None, erase_within_us: 86_400_000_000 }
     }
 }
+
+/// A state machine must decide how its checkpoints are checked.
+///
+/// ```
+/// # use replicated_log::*;
+/// #[derive(Clone)]
+/// struct Empty;
+///
+/// impl StateMachine for Empty {
+/// #   type Outcome = ();
+/// #   type Event = ();
+/// #   fn apply(&mut self, _: u64, _: u64, _: &[u8]) -> Result<Applied<Self>, Unsupported> { Ok(Applied::new(())) }
+/// #   fn write_checkpoint(&self, _: &mut Sink<'_>) -> Result<(), LogError> { Ok(()) }
+/// #   fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> { Ok(Self) }
+///     fn is_canonical(&self, _: u16) -> bool { true }
+///     fn difference(&self, _: &Self) -> Option<String> { None }
+/// }
+/// ```
+///
+/// ```compile_fail,E0046
+/// # use replicated_log::*;
+/// #[derive(Clone)]
+/// struct Empty;
+///
+/// impl StateMachine for Empty {
+/// #   type Outcome = ();
+/// #   type Event = ();
+/// #   fn apply(&mut self, _: u64, _: u64, _: &[u8]) -> Result<Applied<Self>, Unsupported> { Ok(Applied::new(())) }
+/// #   fn write_checkpoint(&self, _: &mut Sink<'_>) -> Result<(), LogError> { Ok(()) }
+/// #   fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> { Ok(Self) }
+///     fn is_canonical(&self, _: u16) -> bool { true }
+/// }
+/// ```
+///
+/// ```compile_fail,E0046
+/// # use replicated_log::*;
+/// #[derive(Clone)]
+/// struct Empty;
+///
+/// impl StateMachine for Empty {
+/// #   type Outcome = ();
+/// #   type Event = ();
+/// #   fn apply(&mut self, _: u64, _: u64, _: &[u8]) -> Result<Applied<Self>, Unsupported> { Ok(Applied::new(())) }
+/// #   fn write_checkpoint(&self, _: &mut Sink<'_>) -> Result<(), LogError> { Ok(()) }
+/// #   fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> { Ok(Self) }
+///     fn difference(&self, _: &Self) -> Option<String> { None }
+/// }
+/// ```
+#[cfg(doctest)]
+struct RequiredChecks;

@@ -35,6 +35,14 @@ impl StateMachine for Weights {
     fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
         Ok(Self)
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 pub(crate) fn reports() -> Reports {

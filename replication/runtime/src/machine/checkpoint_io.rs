@@ -240,6 +240,14 @@ mod tests {
             chunks.by_ref().read_exact(&mut [0; 3]).map_err(CheckpointError::malformed)?;
             Ok(Self(chunks.concat()?))
         }
+
+        fn is_canonical(&self, _: u16) -> bool {
+            false
+        }
+
+        fn difference(&self, _: &Self) -> Option<String> {
+            None
+        }
     }
 
     #[test]

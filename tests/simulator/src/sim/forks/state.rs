@@ -189,4 +189,8 @@ impl<const IS_ON_DISK: bool> StateMachine for State<IS_ON_DISK> {
             |is_bulk| self.live.iter().copied().filter(move |it| it.is_multiple_of(3) == is_bulk);
         IndexSet::with_bulk(lane(false).collect(), lane(true).collect())
     }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }

@@ -52,6 +52,14 @@ impl StateMachine for Stateless {
     fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
         Ok(Self)
     }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        false
+    }
+
+    fn difference(&self, _: &Self) -> Option<String> {
+        None
+    }
 }
 
 pub(super) fn identity(node: NodeId) -> VoterId {
