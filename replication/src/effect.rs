@@ -92,6 +92,9 @@ pub enum ProposeError {
     /// An older build would not support the change, a value is out of range, or a command begins like a shared entry.
     #[error("a value is invalid, or a member's version does not support the change")]
     Unsupported,
+    /// The node has stopped, so a retry on the same handle cannot succeed. The core never returns this.
+    #[error("the node has stopped")]
+    Stopped,
 }
 
 /// The reason why a node must stop permanently.

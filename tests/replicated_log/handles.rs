@@ -44,9 +44,24 @@ async fn a_node_reports_its_life_from_the_election_to_its_end() {
         (Role::Follower, None, false, false)
     );
     assert_matches!(log.wait_for(|status| status.leads).await, Err(ReadError::Stopped));
-    assert_eq!(propose(0).await.unwrap_err(), ProposeFailure::NotAccepted(ProposeError::Draining));
+    assert_eq!(propose(0).await.unwrap_err(), ProposeFailure::NotAccepted(ProposeError::Stopped));
     let change = log.change(Change::Transfer(None), Duration::MAX).await;
-    assert_eq!(change, Err(ChangeError::Refused(ProposeError::Draining)));
+    let refused = ChangeError::Refused(ProposeError::Stopped);
+    assert_eq!(change.unwrap_err(), refused);
+    assert_eq!(log.drain(NodeId(1), false, PATIENCE).await.unwrap_err(), refused);
+    assert_eq!(log.continue_alone().await.unwrap_err(), refused);
+    assert_eq!(log.try_propose("", Pace::Now).unwrap_err(), ProposeError::Stopped);
+    assert_eq!(
+        log.propose(Vec::new(), Pace::Now).await.unwrap_err(),
+        ProposeFailure::NotAccepted(ProposeError::Stopped)
+    );
+    for error in [
+        log.hold_level(true, PATIENCE).await.unwrap_err(),
+        log.backup(Vec::new()).await.unwrap_err(),
+        log.reload_identity().unwrap_err(),
+    ] {
+        assert_eq!(error.kind(), ErrorKind::Stopped, "{error}");
+    }
 }
 
 #[tokio::test]
@@ -208,7 +223,7 @@ async fn a_batch_keeps_its_order_on_every_node_and_is_refused_whole_beyond_its_l
         log.close().await;
         assert_eq!(
             log.propose_all(batch(1, 1), Pace::Now).await.err(),
-            Some(ProposeError::Draining)
+            Some(ProposeError::Stopped)
         );
     }
 }

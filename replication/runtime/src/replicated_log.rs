@@ -139,7 +139,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     pub fn reload_identity(&self) -> Result<(), Error> {
         let (Some(directory), Some(transport)) = (&self.directory, self.inner.transport.upgrade())
         else {
-            return Err(Error::invalid("the node has stopped: open it again"));
+            return Err(Error::stopped("open it again"));
         };
         let renewed = directory.path.join(identity::CERTIFICATE_FILE);
         if !renewed.exists() {

@@ -81,7 +81,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
 }
 
 fn stopped() -> Error {
-    Error::invalid("the node has stopped: use `backup_directory`")
+    Error::stopped("use `backup_directory`")
 }
 
 fn backup_running<S: StateMachine>(

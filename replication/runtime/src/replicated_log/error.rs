@@ -43,6 +43,8 @@ pub enum ErrorKind {
     StateMachine,
     /// The members have not confirmed a request in time. It may still take effect.
     Timeout,
+    /// The call needs a running node, and this one has stopped.
+    Stopped,
 }
 
 /// The reason why a read has failed.
@@ -90,6 +92,10 @@ impl Error {
 
     pub(super) fn invalid(text: impl Into<String>) -> Self {
         Self::new(ErrorKind::Invalid, text)
+    }
+
+    pub(super) fn stopped(fix: &str) -> Self {
+        Self::new(ErrorKind::Stopped, format!("the node has stopped: {fix}"))
     }
 
     pub(super) fn of(error: impl Into<StartError>) -> Self {

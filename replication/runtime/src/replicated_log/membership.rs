@@ -42,7 +42,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     ///
     /// # Errors
     /// The change is not allowed, or was not confirmed in time. The reason is [`ProposeError::Unsupported`] for a new
-    /// member with id 0 or an invalid address, and [`ProposeError::Draining`] if this node has stopped.
+    /// member with id 0 or an invalid address, and [`ProposeError::Stopped`] if this node has stopped.
     pub async fn change(&self, change: Change, within: Duration) -> Result<u64, ChangeError> {
         self.check_change(&change).map_err(ChangeError::Refused)?;
         let deadline = deadline(within);
@@ -80,7 +80,11 @@ impl<S: StateMachine> ReplicatedLog<S> {
                 return Ok(commit.0);
             }
             if is_stopped || !has_time_to_retry(deadline) || !is_transient(&error) {
-                return Err(if may_have_committed { ChangeError::OutcomeUnknown } else { error });
+                return Err(match error {
+                    _ if may_have_committed => ChangeError::OutcomeUnknown,
+                    _ if is_stopped => ChangeError::Refused(ProposeError::Stopped),
+                    error => error,
+                });
             }
             tokio::select! {
                 _ = status.changed() => {}
@@ -142,7 +146,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Stops `node` from leading until it restarts, or undoes that.
     ///
     /// # Errors
-    /// The node is not a member, or has not confirmed it in time.
+    /// The node is not a member or has not confirmed it in time, or this node is busy or has stopped.
     pub async fn drain(
         &self,
         node: NodeId,
@@ -154,9 +158,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             return Err(ChangeError::Refused(ProposeError::NotMember));
         }
         while Instant::now() < deadline {
-            if self.inner.requests.try_send(Request::Drain { node, undo }).is_err() {
-                return Err(ChangeError::Refused(ProposeError::Busy));
-            }
+            self.try_send(Request::Drain { node, undo }).map_err(ChangeError::Refused)?;
             let retry_at = (Instant::now() + DRAIN_RETRY_INTERVAL).min(deadline);
             while Instant::now() < retry_at {
                 if self.inner.reports.is_draining(node) == Some(!undo) {
@@ -180,7 +182,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     pub async fn continue_alone(&self) -> Result<bool, ChangeError> {
         let response = self.try_request(|responder| Request::ContinueAlone { responder });
         let response = response.map_err(ChangeError::Refused)?;
-        response.await.map_err(|_stopped| ChangeError::Refused(ProposeError::Draining))
+        response.await.map_err(|_stopped| ChangeError::Refused(ProposeError::Stopped))
     }
 
     /// Keeps the feature level from rising, so that an upgrade can still be rolled back after the last node, or with
@@ -190,7 +192,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// This node cannot store it, or [`ErrorKind::Timeout`]. Call it again.
     pub async fn hold_level(&self, is_held: bool, within: Duration) -> Result<(), Error> {
         if self.is_stopped() {
-            return Err(Error::invalid("the node has stopped: open it again"));
+            return Err(Error::stopped("open it again"));
         }
         let (reports, deadline) = (&self.inner.reports, deadline(within));
         let generation = reports.newest_hold().generation.saturating_add(1);
@@ -230,7 +232,8 @@ const fn is_transient(error: &ChangeError) -> bool {
             | ProposeError::LastVoter
             | ProposeError::Full
             | ProposeError::WouldSplit
-            | ProposeError::Unsupported => false,
+            | ProposeError::Unsupported
+            | ProposeError::Stopped => false,
         },
     }
 }

@@ -60,7 +60,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             .requests
             .send(Request::Propose { body: command.into(), responder, pace })
             .await;
-        sent.map_err(|_stopped| ProposeFailure::NotAccepted(ProposeError::Draining))?;
+        sent.map_err(|_stopped| ProposeFailure::NotAccepted(ProposeError::Stopped))?;
         Proposal(self.unless_stopped(response)).await
     }
 
@@ -70,7 +70,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     ///
     /// # Errors
     /// Nothing was proposed. [`ProposeError::TooLarge`] means that the batch exceeds [`BATCH_COMMANDS_MAX`] or
-    /// [`BATCH_BYTES_MAX`], or a command [`COMMAND_BYTES_MAX`]. [`ProposeError::Draining`] means that the node has
+    /// [`BATCH_BYTES_MAX`], or a command [`COMMAND_BYTES_MAX`]. [`ProposeError::Stopped`] means that the node has
     /// stopped.
     pub async fn propose_all(
         &self,
@@ -92,7 +92,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
         };
         let (commands, responses): (_, Vec<_>) = commands.into_iter().map(with_channel).unzip();
         let sent = self.inner.requests.send(Request::ProposeAll { commands, pace }).await;
-        sent.map_err(|_stopped| ProposeError::Draining)?;
+        sent.map_err(|_stopped| ProposeError::Stopped)?;
         let proposals: Vec<_> =
             responses.into_iter().map(|it| Proposal(self.unless_stopped(it))).collect();
         let mut results = Vec::with_capacity(proposals.len());
@@ -108,7 +108,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// the other are applied in that order, if all of them succeed.
     ///
     /// # Errors
-    /// [`ProposeError::Busy`] if the queue is full, or [`ProposeError::Draining`] if the node has stopped.
+    /// [`ProposeError::Busy`] if the queue is full, or [`ProposeError::Stopped`] if the node has stopped.
     pub fn try_propose(
         &self,
         command: impl Into<Bytes>,
@@ -136,8 +136,14 @@ impl<S: StateMachine> ReplicatedLog<S> {
             };
             match timeout_at(deadline, attempt).await.unwrap_or(Err(ProposeFailure::Unknown)) {
                 Err(ProposeFailure::NotAccepted(
-                    ProposeError::NoLeader | ProposeError::Busy | ProposeError::Draining,
-                )) if has_time_to_retry(deadline) && !self.is_stopped() => {}
+                    reason @ (ProposeError::NoLeader | ProposeError::Busy | ProposeError::Draining),
+                )) => {
+                    if self.is_stopped() {
+                        return Err(ProposeFailure::NotAccepted(ProposeError::Stopped));
+                    } else if !has_time_to_retry(deadline) {
+                        return Err(ProposeFailure::NotAccepted(reason));
+                    }
+                }
                 response => return response,
             }
             sleep(RETRY_PAUSE).await;
@@ -149,11 +155,15 @@ impl<S: StateMachine> ReplicatedLog<S> {
         request: impl FnOnce(oneshot::Sender<T>) -> Request<S::Outcome>,
     ) -> Result<oneshot::Receiver<T>, ProposeError> {
         let (responder, response) = oneshot::channel();
-        match self.inner.requests.try_send(request(responder)) {
-            Ok(()) => Ok(self.unless_stopped(response)),
-            Err(TrySendError::Full(_)) => Err(ProposeError::Busy),
-            Err(TrySendError::Closed(_)) => Err(ProposeError::Draining),
-        }
+        self.try_send(request(responder))?;
+        Ok(self.unless_stopped(response))
+    }
+
+    pub(super) fn try_send(&self, request: Request<S::Outcome>) -> Result<(), ProposeError> {
+        self.inner.requests.try_send(request).map_err(|error| match error {
+            TrySendError::Full(_) => ProposeError::Busy,
+            TrySendError::Closed(_) => ProposeError::Stopped,
+        })
     }
 
     /// A stopping node drops every responder, except that of a request which entered the queue while it closed.

@@ -95,7 +95,8 @@ impl From<ProposeError> for ProposeErrorV1 {
             ProposeError::NoLeader => Self::NoLeader,
             ProposeError::Busy => Self::Busy,
             ProposeError::NoSpace => Self::NoSpace,
-            ProposeError::Draining => Self::Draining,
+            // The core sends only the first of these. To a peer, they all mean that this node takes no proposals.
+            ProposeError::Draining | ProposeError::Stopped => Self::Draining,
             ProposeError::TooLarge => Self::TooLarge,
             ProposeError::NoSuccessor => Self::NoSuccessor,
             ProposeError::ConfigPending => Self::ConfigPending,

@@ -157,7 +157,7 @@ impl Core {
             Outcome::NotAccepted(ProposeError::NoLeader) => "no_leader",
             Outcome::NotAccepted(ProposeError::Busy) => "busy",
             Outcome::NotAccepted(ProposeError::NoSpace) => "disk_full",
-            Outcome::NotAccepted(ProposeError::Draining) => "draining",
+            Outcome::NotAccepted(ProposeError::Draining | ProposeError::Stopped) => "draining",
             Outcome::NotAccepted(ProposeError::TooLarge) => "too_large",
             Outcome::NotAccepted(ProposeError::NoSuccessor) => "no_successor",
             Outcome::NotAccepted(

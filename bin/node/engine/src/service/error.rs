@@ -227,7 +227,7 @@ fn rejected_change(reason: ProposeError) -> ServiceError {
     let conflict =
         |code, message: &str, hint: &str| ServiceError::new(Kind::Conflict, code, message, hint);
     match reason {
-        ProposeError::NoLeader | ProposeError::Draining => {
+        ProposeError::NoLeader | ProposeError::Draining | ProposeError::Stopped => {
             ServiceError::unavailable("unavailable", "no leader accepted the change in time")
         }
         ProposeError::Busy | ProposeError::TooLarge => {

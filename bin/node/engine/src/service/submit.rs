@@ -261,8 +261,7 @@ impl Service {
 async fn outcome(queued: Result<Proposal<chat::Outcome>, ProposeError>) -> Attempt {
     let response = match queued {
         Ok(proposal) => proposal.await,
-        Err(ProposeError::Busy) => return classify_error(ProposeError::Busy),
-        Err(_stopped) => return Attempt::Final(SubmitError::Unavailable),
+        Err(reason) => return classify_error(reason),
     };
     match response {
         Ok(submitted) => Attempt::Done(submitted),
@@ -278,6 +277,7 @@ fn classify_error(reason: ProposeError) -> Attempt {
         ProposeError::TooLarge => return Attempt::Final(SubmitError::TooLarge),
         // Space will not be freed while a client waits.
         ProposeError::NoSpace => return Attempt::Final(SubmitError::NoSpace),
+        ProposeError::Stopped => return Attempt::Final(SubmitError::Unavailable),
         ProposeError::NoQuorum => return Attempt::Final(SubmitError::TooFewCopies),
         ProposeError::NoLeader | ProposeError::Draining | ProposeError::NoSuccessor => {
             SubmitError::Unavailable
