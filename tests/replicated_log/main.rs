@@ -10,6 +10,7 @@ mod key_value;
 mod linearizability;
 mod membership;
 mod on_disk;
+mod panics;
 mod sharing;
 mod test_kit;
 mod timeouts;

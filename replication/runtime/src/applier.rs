@@ -11,6 +11,7 @@
 //!   checkpoint;
 //! - the observer sees an entry after the state reflects it, and before its index or outcome is published;
 //! - a state on disk is flushed before it is cloned or unlocked, and is closed if a batch fails;
+//! - nothing is applied after a failure, and a state that has panicked is dropped before it is unlocked;
 //! - a thread that needs both locks takes the state before the progress.
 
 mod database;
@@ -38,12 +39,9 @@ use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
 use self::outcomes::Outcomes;
-pub(crate) use self::{
-    database::DATABASE_BATCH_ENTRIES,
-    entry::{apply_commands, default_weight},
-};
+pub(crate) use self::{database::DATABASE_BATCH_ENTRIES, entry::default_weight};
 pub use self::{
-    entry::{AppliedEntry, apply_entry},
+    entry::{AppliedEntry, apply_commands, apply_entry},
     observer::{Batch, Observer},
     outcomes::{Proposers, Responder, Responders},
 };
@@ -111,7 +109,7 @@ impl<S> Deref for StateGuard<'_, S> {
     type Target = S;
 
     fn deref(&self) -> &S {
-        self.0.state.as_ref().expect("no guard is given out for a closed database")
+        self.0.state.as_ref().expect("no guard is given out for a dropped state")
     }
 }
 
@@ -120,7 +118,7 @@ struct Current<S> {
     index: u64,
     level: u16,
     sharing: Sharing,
-    /// `None` once the database of a state on disk is closed.
+    /// `None` after a panic, and once the database of a state on disk is closed.
     state: Option<S>,
 }
 
@@ -372,7 +370,7 @@ impl<S: StateMachine> Applier<S> {
     fn read_committed(&self) -> Result<Option<Vec<Entry>>, StateError> {
         let (applied, commit) = {
             let progress = self.progress();
-            (progress.applied, progress.commit)
+            (progress.applied, if progress.is_stopped { progress.applied } else { progress.commit })
         };
         if applied == commit {
             return Ok(Some(Vec::new()));
@@ -462,7 +460,7 @@ impl<S: StateMachine> Applier<S> {
                 break;
             }
             results.reserve(commands);
-            apply_commands(state, entry, self.restored_level, *sharing, |result| {
+            apply_commands(state, entry, self.restored_level, *sharing, &[], |result| {
                 urgency.log_bytes += result.weight as u64;
                 results.push(result);
             })?;
@@ -498,10 +496,13 @@ impl<S: StateMachine> Applier<S> {
     /// The write lock is still held, so no reader sees the half-changed state.
     fn on_failure(&self, current: &mut Current<S>, error: &StateError) {
         self.rebuild_after(error);
-        if let StateError::Panicked { .. } = error {
+        let has_panicked = matches!(error, StateError::Panicked { .. });
+        if has_panicked {
             self.observer.panicked(error);
         }
-        current.state.take_if(|_| S::IS_ON_DISK);
+        current.state.take_if(|_| has_panicked || S::IS_ON_DISK);
+        // The apply lock is held too, so the other thread finds the applier stopped before it reads any entry.
+        self.stop();
     }
 
     fn publish(

@@ -2,6 +2,7 @@
 //!
 #![cfg_attr(feature = "tokio", doc = include_str!("../README.md"))]
 
+mod command_id;
 #[cfg(feature = "tokio")]
 #[doc = include_str!("../GUIDE.md")]
 pub mod guide {}
@@ -78,7 +79,8 @@ pub use self::replicated_log::{
     BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command,
     Consistency, Error, ErrorKind, LEVEL_MIN, MemberStatus, Metrics, Options, Proposal, ReadError,
     ReplicatedLog, Status, Stopped, Subscription, backup_directory, backup_directory_lossy,
-    create_cluster, create_node, member, renew_node, restore_cluster, restore_cluster_lossy,
+    backup_directory_without, create_cluster, create_node, member, renew_node, restore_cluster,
+    restore_cluster_lossy,
 };
 #[doc(hidden)]
 #[cfg(feature = "tokio")]
@@ -86,6 +88,7 @@ pub use self::replicated_log::{Internals, Launch, Opening};
 pub use self::{
     applier::{AppliedEntry, Batch, Observer, ProposeFailure, StateGuard, Submitted},
     check::CheckpointFailure,
+    command_id::{CommandId, ParseCommandIdError},
     machine::{Applied, CheckpointError, Chunks, Marker, Sink, StateMachine, Times, Unsupported},
     node::Pace,
     sessions::{SessionError, Sessions},

@@ -35,7 +35,7 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     ///
     /// # Errors
     /// Only for a command that a newer version of the application understands. The node then stops. To refuse a
-    /// command, return an outcome that says so.
+    /// command, return an outcome that says so. A panic also stops the node, with an error that names the command.
     fn apply(
         &mut self,
         index: u64,
@@ -172,7 +172,7 @@ pub struct Unsupported(pub String);
 /// A log entry that is not a command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Marker {
-    /// The first entry of a new leader.
+    /// The first entry of a new leader, or an entry whose commands a recovery leaves out.
     NoOp,
     /// A new configuration of the cluster, with its feature level.
     Level(u16),

@@ -32,7 +32,7 @@ use tokio::{
 };
 
 pub use self::{
-    backup::{BackupInfo, backup_directory, backup_directory_lossy},
+    backup::{BackupInfo, backup_directory, backup_directory_lossy, backup_directory_without},
     error::{Error, ErrorKind, ReadError},
     identity::{create_cluster, create_node, member, renew_node},
     internals::Internals,

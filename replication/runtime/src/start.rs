@@ -8,7 +8,7 @@ use replication::{CheckpointHeader, ClusterConfig, read_chunks};
 use wal::{Archive, CheckpointId, Entry};
 
 use crate::{
-    CheckpointError, Chunks, Sink, StateMachine,
+    CheckpointError, Chunks, CommandId, Sink, StateMachine,
     applier::apply_commands,
     check::{
         CheckError, Digest, Encoding, ReadCheckpoint, catch_panic, compare_encoding, difference,
@@ -140,11 +140,15 @@ impl<S: StateMachine> Start<S> {
         Sharing::of::<S>(self.restored_level, &self.head.configs)
     }
 
-    /// Applies the next entries without an observer, and without a flush.
-    pub(crate) fn apply(&mut self, entries: &[Entry]) -> Result<(), StateError> {
+    /// Applies the next entries without an observer, and without a flush. The `skipped` commands are left out.
+    pub(crate) fn apply(
+        &mut self,
+        entries: &[Entry],
+        skipped: &[CommandId],
+    ) -> Result<(), StateError> {
         let mut sharing = self.sharing();
         for entry in entries {
-            apply_commands(&mut self.state, entry, self.restored_level, sharing, drop)?;
+            apply_commands(&mut self.state, entry, self.restored_level, sharing, skipped, drop)?;
             sharing.record::<S>(entry);
             self.head.record(entry);
             self.at = EntryId { term: Term(entry.term), index: Index(entry.index) };

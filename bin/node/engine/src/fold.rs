@@ -182,33 +182,22 @@ impl Observer<Chat> for Publisher {
         }
     }
 
-    /// An orderly shutdown would release the lock on the half-changed state, so this exits at once.
-    fn panicked(&self, error: &(dyn Error + 'static)) -> ! {
+    /// The service reads the state without checking that there still is one, so this exits while it is locked.
+    fn panicked(&self, error: &(dyn Error + 'static)) {
         tracing::error!(
             "{}",
             error.downcast_ref().map_or_else(|| error.to_string(), wording::state_error)
         );
-        std::process::exit(PANIC_EXIT_CODE)
+        std::process::exit(PANIC_EXIT_CODE);
     }
 }
 
 /// Applies entries to a standalone state, without responses or events.
 pub fn fold_into(state: &mut State, entries: &[Entry]) -> Result<(), StateError> {
-    fold_all(state, entries).map(drop)
-}
-
-/// Returns the outcome of the last entry.
-fn fold_all(state: &mut State, entries: &[Entry]) -> Result<Option<chat::Outcome>, StateError> {
     let mut chat = Chat(std::mem::replace(state, State::new(chat::Genesis::default())));
-    let outcome =
-        entries.iter().try_fold(None, |_, entry| Ok(apply_entry(&mut chat, entry, 0)?.outcome));
+    let applied = entries.iter().try_for_each(|entry| apply_entry(&mut chat, entry, 0).map(drop));
     *state = chat.0;
-    outcome
-}
-
-/// Applies one entry to a standalone state, and returns its outcome if it is a command.
-pub fn fold_one(state: &mut State, entry: &Entry) -> Result<Option<chat::Outcome>, StateError> {
-    fold_all(state, std::slice::from_ref(entry))
+    applied
 }
 
 /// Decodes the timestamp and command of a command entry.

@@ -31,7 +31,7 @@ pub fn core_error(error: &CoreError) -> String {
 /// Describes an error in building the state, without its source and its steps.
 #[must_use]
 pub fn state_error(error: &StateError) -> String {
-    let StateError::Panicked { index, kind } = error else { return error.to_string() };
+    let StateError::Panicked { index, kind, .. } = error else { return error.to_string() };
     format!("a bug in this version stops it at log entry {index} ({kind}); no data was changed")
 }
 

@@ -1,19 +1,20 @@
 //! Applies one log entry, and names the entry at which a bug makes the state machine panic.
 //!
 //! Every node would stop there, at every start. The entry is never skipped automatically, because a node with another
-//! version may have applied it.
+//! version may have applied it. Only a recovery skips commands, which its operator names.
 
 use std::{
     fmt,
     panic::{self, AssertUnwindSafe},
 };
 
+use bytes::Bytes;
 use replication::{ENTRY_OVERHEAD_BYTES, STAMP_BYTES};
 use wal::{Entry, EntryKind};
 
 use crate::{
-    Applied, Marker, StateMachine, Unsupported, error::StateError, shared_entry::Sharing,
-    start::level_of,
+    Applied, CommandId, Marker, StateMachine, Unsupported, check::catch_panic, error::StateError,
+    shared_entry::Sharing, start::level_of,
 };
 
 /// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
@@ -51,48 +52,66 @@ pub fn apply_entry<S: StateMachine>(
         Ok(applied) => {
             applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand { index, reason })
         }
-        Err(_panic) => {
-            let command =
-                entry.payload.get(STAMP_BYTES..).filter(|_| entry.kind == EntryKind::Command);
-            let kind = command.map_or_else(|| format!("{:?}", entry.kind), S::describe);
-            Err(StateError::Panicked { index, kind })
-        }
+        Err(_panic) => Err(match entry.payload.get(STAMP_BYTES..) {
+            Some(command) if entry.kind == EntryKind::Command => {
+                panicked::<S>(CommandId { index, position: 0 }, command)
+            }
+            Some(_) | None => {
+                StateError::Panicked { index, position: None, kind: format!("{:?}", entry.kind) }
+            }
+        }),
     }
 }
 
-/// Like [`apply_entry`], for any entry. Passes on the result of each of its commands.
+/// Like [`apply_entry`], for any entry. Passes on the result of each of its commands, except the `skipped` ones. If
+/// those are the whole entry, the state machine receives [`Marker::NoOp`] instead, so it still sees every index.
+///
+/// # Errors
+/// See [`apply_entry`].
 #[inline]
-pub(crate) fn apply_commands<S: StateMachine>(
+pub fn apply_commands<S: StateMachine>(
     state: &mut S,
     entry: &Entry,
     level_min: u16,
     sharing: Sharing,
+    skipped: &[CommandId],
     mut on_result: impl FnMut(AppliedEntry<S>),
 ) -> Result<(), StateError> {
-    let Some((time_us, mut commands)) = sharing.unpack(entry) else {
+    let (index, shared) = (entry.index, sharing.unpack(entry));
+    let count = shared.as_ref().map_or(1, |(_, commands)| commands.len());
+    let is_skipped = |position| skipped.contains(&CommandId { index, position });
+    if (0..count).all(is_skipped) {
+        let nothing = Entry::new(index, entry.term, EntryKind::NoOp, Bytes::new());
+        return apply_entry(state, &nothing, level_min).map(drop);
+    }
+    let Some((time_us, commands)) = shared else {
         return apply_entry(state, entry, level_min).map(on_result);
     };
-    let (index, count) = (entry.index, commands.len());
-    while let Some(command) = commands.next() {
-        let left = commands.len();
+    for (position, command) in commands.enumerate().filter(|it| !is_skipped(it.0)) {
         let applied = panic::catch_unwind(AssertUnwindSafe(|| {
             let Applied { outcome, event, weight } = state.apply(index, time_us, command)?;
             let weight = weight.unwrap_or_else(|| command_weight(command)).max(WEIGHT_MIN);
-            let hash = if left == 0 { state.hash() } else { None };
+            let hash = if position + 1 == count { state.hash() } else { None };
             Ok(AppliedEntry { outcome: Some(outcome), event, hash, weight })
         }));
-        let place = || format!("command {} of {count}", count - left);
-        let panicked = |_panic| StateError::Panicked {
+        let applied =
+            applied.map_err(|_panic| panicked::<S>(CommandId { index, position }, command))?;
+        on_result(applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand {
             index,
-            kind: format!("{}: {}", place(), S::describe(command)),
-        };
-        let unsupported = |Unsupported(reason)| StateError::UnreadableCommand {
-            index,
-            reason: format!("{}: {reason}", place()),
-        };
-        on_result(applied.map_err(panicked)?.map_err(unsupported)?);
+            reason: format!("command {} of {count}: {reason}", position + 1),
+        })?);
     }
     Ok(())
+}
+
+fn panicked<S: StateMachine>(
+    CommandId { index, position }: CommandId,
+    command: &[u8],
+) -> StateError {
+    // The bug may be in a decoder that `describe` also uses.
+    let kind = catch_panic(|| S::describe(command))
+        .unwrap_or_else(|_panic| "`describe` panicked too".to_owned());
+    StateError::Panicked { index, position: Some(position), kind }
 }
 
 /// The weight of an entry whose state machine gives none.

@@ -24,11 +24,9 @@ pub trait Observer<S: StateMachine>: Send + Sync + 'static {
     /// Called once the proposers of the last batch have their outcomes. Work that should not delay them belongs here.
     fn responded(&self) {}
 
-    /// Called if the state machine has panicked and left its state half changed. The default aborts the process.
-    fn panicked(&self, error: &(dyn Error + 'static)) -> ! {
-        tracing::error!("{error}");
-        std::process::abort()
-    }
+    /// Called if the state machine has panicked, while its half-changed state is still locked. The node then drops that
+    /// state, and stops with this error.
+    fn panicked(&self, _error: &(dyn Error + 'static)) {}
 }
 
 /// The observer of an application that needs none.

@@ -10,7 +10,7 @@ pub(crate) struct WaitingReader<'a, S: StateMachine>(&'a Applier<S>);
 
 impl<S: StateMachine> Applier<S> {
     /// Locks the state for reading, unless entries are being applied or are about to be. The applied index changes once
-    /// that is over. It also fails once the database is closed, after which the node stops.
+    /// that is over. It also fails once the state is dropped, after which the node stops.
     pub(crate) fn try_state(&self) -> Option<StateGuard<'_, S>> {
         let current = match self.state.try_read() {
             Ok(guard) => guard,
@@ -20,7 +20,7 @@ impl<S: StateMachine> Applier<S> {
         current.state.is_some().then_some(StateGuard(current))
     }
 
-    /// Returns a clone of the state, with its index and feature level, unless its database is closed.
+    /// Returns a clone of the state, with its index and feature level, unless it was dropped.
     pub(crate) fn snapshot(&self) -> (u64, Option<S>, u16) {
         let StateGuard(current) = self.state();
         (current.index, current.state.clone(), current.level)

@@ -1,6 +1,6 @@
 //! Reads the log and the archive of a stopped node, as far as they are readable.
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use wal::{Archive, Damage, Entry, FaultyKind, Io, Log, Options, Overlay, Recovery, Store};
 
@@ -48,6 +48,11 @@ impl StoppedLog {
             levels,
             &Scratch::default(),
         )
+    }
+
+    /// The indexes that remain to be applied to `start`. A recovery can skip only those.
+    pub const fn after<S>(&self, start: &Start<S>) -> RangeInclusive<u64> {
+        start.at.index.0 + 1..=self.recovery.last.0
     }
 
     /// The first entry of the log's damaged tail, if it has one.

@@ -101,7 +101,7 @@ impl Replay<'_> {
             applied = entries.last().expect("an applied entry is in the log").index;
             // The live state has applied the same cached entries, so a flip in those would otherwise repeat. It has also
             // applied them without an error.
-            if !entries.iter().all(wal::Entry::is_intact) || copy.apply(&entries).is_err() {
+            if !entries.iter().all(wal::Entry::is_intact) || copy.apply(&entries, &[]).is_err() {
                 return Ok(Err(Replayed::Differs));
             }
             if S::IS_ON_DISK

@@ -9,7 +9,7 @@ use wal::{Entry, EntryKind, Overlay, RealIo, RottenPart};
 
 use super::{Error, ErrorKind, Internals, ReplicatedLog, identity};
 use crate::{
-    Pace, StateMachine,
+    CommandId, Pace, StateMachine,
     backup::{
         CHUNK_BYTES, Head, LiveError, LiveReader, StateSink, StoppedLog, Verdict, Writer,
         check_state, compare_reloaded, with_chunks,
@@ -17,7 +17,6 @@ use crate::{
     check::{CheckError, Encoding},
     database::Scratch,
     datadir::peer_watermarks,
-    error::StateError,
     file_error::{FileError, chain},
     start::{Levels, Start},
 };
@@ -136,7 +135,24 @@ pub fn backup_directory<S: StateMachine>(
     initial: S,
     writer: impl Write,
 ) -> Result<BackupInfo, Error> {
-    backup_stopped(directory.as_ref(), initial, writer, false)
+    backup_stopped(directory.as_ref(), initial, &[], writer, false)
+}
+
+/// Like [`backup_directory`], but leaves out the `skipped` commands, as if they had never been proposed. This recovers
+/// from a panic in [`apply`](StateMachine::apply), whose command [`Error::command`] names.
+///
+/// The other commands of a shared entry are kept. Later commands may have another effect than they had.
+///
+/// # Errors
+/// As `backup_directory`. The kind is [`ErrorKind::Invalid`] if an id is not that of a command in the log after the
+/// node's checkpoint. If another command panics, the error names it: add it to `skipped`, and call this again.
+pub fn backup_directory_without<S: StateMachine>(
+    directory: impl AsRef<Path>,
+    initial: S,
+    skipped: &[CommandId],
+    writer: impl Write,
+) -> Result<BackupInfo, Error> {
+    backup_stopped(directory.as_ref(), initial, skipped, writer, false)
 }
 
 /// Like [`backup_directory`], but goes on if `S` drops data when it loads a state. The backup may lack that data, so
@@ -149,12 +165,13 @@ pub fn backup_directory_lossy<S: StateMachine>(
     initial: S,
     writer: impl Write,
 ) -> Result<BackupInfo, Error> {
-    backup_stopped(directory.as_ref(), initial, writer, true)
+    backup_stopped(directory.as_ref(), initial, &[], writer, true)
 }
 
 fn backup_stopped<S: StateMachine>(
     directory: &Path,
     initial: S,
+    skipped: &[CommandId],
     writer: impl Write,
     accepts_loss: bool,
 ) -> Result<BackupInfo, Error> {
@@ -171,7 +188,7 @@ fn backup_stopped<S: StateMachine>(
     let mut end = log.start(initial, levels).map_err(Error::of)?;
     require(end.check_load(&log.store.archive).map(warn_of_encoding))?;
     let committed = peer_watermarks::read_stopped(directory).committed.index.max(end.at.index);
-    let damaged_from = apply_rest(&log, &mut end).map_err(Error::of)?;
+    let damaged_from = apply_rest(&log, &mut end, skipped)?;
     super::sharing_level::check::<S>(directory, end.level()).map_err(Error::of)?;
     require(compare_reloaded(&end.state, end.level(), &Scratch::default(), |_| true))?;
     let (live, mut lost) = (end.state.live(), Vec::new());
@@ -195,7 +212,20 @@ fn backup_stopped<S: StateMachine>(
 fn apply_rest<S: StateMachine>(
     log: &StoppedLog,
     end: &mut Start<S>,
-) -> Result<Option<u64>, StateError> {
+    skipped: &[CommandId],
+) -> Result<Option<u64>, Error> {
+    let rest = log.after(end);
+    let refuse = |id: &CommandId| {
+        Error::invalid(format!(
+            "{id} is not a command in this node's log, which ends at entry {}, after its checkpoint at entry {}: pass \
+             the id that the error of the panic names",
+            rest.end(),
+            rest.start() - 1
+        ))
+    };
+    if let Some(id) = skipped.iter().find(|id| !rest.contains(&id.index)) {
+        return Err(refuse(id));
+    }
     // After a state transfer, the next start discards a log that does not lead to the checkpoint.
     if log.store.reader.term_of(end.at.index.0).is_some_and(|term| term != end.at.term.0) {
         return Ok(None);
@@ -203,10 +233,22 @@ fn apply_rest<S: StateMachine>(
     while let next = end.at.index.0 + 1
         && next <= log.recovery.last.0
     {
-        let Ok(entries) = log.read_from(next)? else { return Ok(Some(next)) };
-        end.apply(&entries)?;
+        let Ok(entries) = log.read_from(next).map_err(Error::of)? else { return Ok(Some(next)) };
+        // Whether an entry is shared depends on the entries before it.
+        for part in entries.chunk_by(|_, next| skipped.iter().all(|id| id.index != next.index)) {
+            let entry = &part[0];
+            let count =
+                if entry.kind == EntryKind::Command { end.sharing().count(entry) } else { 0 };
+            if let Some(id) =
+                skipped.iter().find(|id| id.index == entry.index && id.position >= count)
+            {
+                return Err(refuse(id));
+            }
+            end.apply(part, skipped).map_err(Error::of)?;
+        }
         if S::IS_ON_DISK {
-            end.state.flush(end.at.index.0).map_err(|error| end.directory.error(error))?;
+            let flushed = end.state.flush(end.at.index.0);
+            flushed.map_err(|error| Error::of(end.directory.error(error)))?;
         }
     }
     Ok(log.damaged_tail())

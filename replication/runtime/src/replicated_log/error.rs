@@ -8,6 +8,7 @@ use std::{
 use replication::{Halt, quic};
 
 use crate::{
+    CommandId,
     error::{CoreError, StartError, StateError},
     file_error::{FileError, chain},
 };
@@ -18,6 +19,7 @@ use crate::{
 pub struct Error {
     kind: ErrorKind,
     text: String,
+    command: Option<CommandId>,
     cause: Arc<Mutex<Option<StartError>>>,
 }
 
@@ -39,7 +41,7 @@ pub enum ErrorKind {
     NotMember,
     /// This node has committed other entries than the cluster, or has lost entries that it acknowledged.
     Forked,
-    /// The state machine is not deterministic, or cannot read its own checkpoint.
+    /// The state machine has panicked, is not deterministic, or cannot read its own checkpoint.
     StateMachine,
     /// The members have not confirmed a request in time. It may still take effect.
     Timeout,
@@ -72,6 +74,13 @@ impl Error {
         self.kind
     }
 
+    /// Returns the command at which [`apply`](crate::StateMachine::apply) has panicked, if that is the cause.
+    /// [`backup_directory_without`](crate::backup_directory_without) recovers without it.
+    #[must_use]
+    pub const fn command(&self) -> Option<CommandId> {
+        self.command
+    }
+
     /// Takes the typed error of a failed start or node, which the Holdfast server words for its operators.
     #[doc(hidden)]
     #[must_use]
@@ -87,7 +96,7 @@ impl Error {
     }
 
     pub(super) fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
-        Self { kind, text: text.into(), cause: Arc::default() }
+        Self { kind, text: text.into(), command: None, cause: Arc::default() }
     }
 
     pub(super) fn invalid(text: impl Into<String>) -> Self {
@@ -111,7 +120,23 @@ impl Error {
                 ErrorKind::TooOld
             }
         };
-        let text = if let StartError::Transport(quic::StartError::Tls { what, source }) = &error {
+        let command = if let StartError::Core(CoreError::State(StateError::Panicked {
+            index,
+            position: Some(position),
+            ..
+        })) = error
+        {
+            Some(CommandId { index, position })
+        } else {
+            None
+        };
+        let text = if let Some(id) = command {
+            format!(
+                "{error}. To go on without that command, which is at position {} of its entry, stop all nodes, pass \
+                 the id {id} to `backup_directory_without`, and restore that backup",
+                id.position
+            )
+        } else if let StartError::Transport(quic::StartError::Tls { what, source }) = &error {
             format!(
                 "the {what} cannot be used ({}): move this node's `certificate.toml` from `renew_node` into its directory",
                 chain(source)
@@ -121,7 +146,7 @@ impl Error {
         } else {
             chain(&error)
         };
-        Self { kind, text, cause: Arc::new(Mutex::new(Some(error))) }
+        Self { kind, text, command, cause: Arc::new(Mutex::new(Some(error))) }
     }
 }
 

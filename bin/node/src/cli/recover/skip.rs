@@ -1,37 +1,40 @@
 //! `node recover --skip-entry`: folds the log without some entries, and describes what the later ones do then.
 
-use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use chat::{Accepted, Action, Command, CommandResponse, Outcome, State, TeamAction};
-use engine::fold::{command_of, fold_one};
+use engine::fold::command_of;
+use machine::Chat;
+use replicated_log::{CommandId, applier::apply_commands, shared_entry::Sharing};
 use wal::Entry;
 
 use crate::NodeError;
 
 #[derive(Debug)]
 pub(super) struct Skipper {
-    /// The entries that are yet to be skipped.
-    left: BTreeSet<u64>,
+    skipped: Vec<CommandId>,
     /// A line for each skipped entry, and for each command after the first of them.
     lines: Vec<String>,
 }
 
 impl Skipper {
-    /// Checks that the entries come after the checkpoint at `start`, and are in a log that ends at `last`.
-    pub(super) fn new(indexes: &[u64], start: u64, last: u64) -> Result<Self, NodeError> {
-        let Some(index) = indexes.iter().find(|index| !(start + 1..=last).contains(index)) else {
-            return Ok(Self { left: indexes.iter().copied().collect(), lines: Vec::new() });
+    /// Checks that the entries are in `rest`, the log after the checkpoint.
+    pub(super) fn new(indexes: &[u64], rest: &RangeInclusive<u64>) -> Result<Self, NodeError> {
+        let Some(index) = indexes.iter().find(|index| !rest.contains(index)) else {
+            let skipped = indexes.iter().map(|&index| CommandId { index, position: 0 }).collect();
+            return Ok(Self { skipped, lines: Vec::new() });
         };
+        let (start, last) = (rest.start() - 1, rest.end());
         Err(NodeError::Usage(format!(
             "--skip-entry {index}: this node's checkpoint is at entry {start} and its log ends at {last}. Only an \
              entry in between can be skipped; nothing was changed"
         )))
     }
 
-    pub(super) fn apply(&mut self, state: &mut State, entry: &Entry) -> Result<(), NodeError> {
-        let index = entry.index;
-        if self.left.remove(&index) {
-            state.skip(index);
+    pub(super) fn apply(&mut self, state: &mut Chat, entry: &Entry) -> Result<(), NodeError> {
+        let (index, mut applied) = (entry.index, None);
+        apply_commands(state, entry, 0, Sharing::NONE, &self.skipped, |it| applied = Some(it))?;
+        let Some(applied) = applied else {
             let command = command_of(entry).ok().map(|(_, command)| command);
             let what = command
                 .as_ref()
@@ -43,7 +46,9 @@ impl Skipper {
                      and repeat the change before you let users in"
                 ));
             }
-        } else if let Some(outcome) = fold_one(state, entry)?.filter(|_| !self.lines.is_empty()) {
+            return Ok(());
+        };
+        if let Some(outcome) = applied.outcome.filter(|_| !self.lines.is_empty()) {
             let (_, command) = command_of(entry)?;
             self.lines.push(format!(
                 "{index}  {}: {}",

@@ -79,8 +79,8 @@ impl Survey {
         let start = log.start(machine::Chat::new(genesis.chat()), levels)?;
         let is_lossy = start.check_load(&log.store.archive).is_err();
         let members = members(&genesis, &start, recovery)?;
-        let mut skipper = Skipper::new(skipped, start.at.index.0, recovery.last.0)?;
-        let (state, lost) = fold(&log, start.state.0, &mut skipper)?;
+        let mut skipper = Skipper::new(skipped, &log.after(&start))?;
+        let (state, lost) = fold(&log, start.state, &mut skipper)?;
         // A log that lost its end can end before the newest checkpoint.
         let (index, term) = recovery.last.max((start.at.index.0, start.at.term.0));
         let live: IndexSet = state.live().collect();
@@ -191,7 +191,7 @@ fn members(
 /// Folds the rest of the log into the state. Also returns the ranges of unreadable entries.
 fn fold(
     log: &StoppedLog,
-    mut state: chat::State,
+    mut state: machine::Chat,
     skipper: &mut Skipper,
 ) -> Result<(chat::State, Vec<(u64, u64)>), NodeError> {
     let mut lost: Vec<(u64, u64)> = Vec::new();
@@ -204,11 +204,11 @@ fn fold(
             }
             Err(until) => until,
         };
-        (next..=until).for_each(|index| state.skip(index));
+        (next..=until).for_each(|index| state.0.skip(index));
         match lost.last_mut() {
             Some(before) if before.1 + 1 == next => before.1 = until,
             Some(_) | None => lost.push((next, until)),
         }
     }
-    Ok((state, lost))
+    Ok((state.0, lost))
 }

@@ -97,9 +97,9 @@ impl<S: StateMachine> Observer<S> for Outputs<S::Outcome> {
         }
     }
 
-    fn panicked(&self, _: &(dyn Error + 'static)) -> ! {
+    fn panicked(&self, _: &(dyn Error + 'static)) {
         // The seed's report has the message of the first panic.
-        std::panic::resume_unwind(Box::new(()))
+        std::panic::resume_unwind(Box::new(()));
     }
 }
 
