@@ -95,6 +95,10 @@ pub enum ProposeError {
     /// The node has stopped, so a retry on the same handle cannot succeed. The core never returns this.
     #[error("the node has stopped")]
     Stopped,
+    /// A majority of the voters has another state than this node, whose outcomes may be wrong. The core never returns
+    /// this.
+    #[error("this node's state differs from that of most voters, so use another node")]
+    Outvoted,
 }
 
 /// The reason why a node must stop permanently.

@@ -8,8 +8,8 @@ use std::{
 };
 
 use replicated_log::{
-    Change, Consistency, ErrorKind, NodeId, Pace, ReadError, Setting, Stopped, Submitted,
-    backup_directory, restore_cluster,
+    Change, Consistency, ErrorKind, NodeId, Pace, ProposeError, ProposeFailure, ReadError, Setting,
+    Stopped, Submitted, backup_directory, restore_cluster,
 };
 use tokio::time::timeout;
 
@@ -168,6 +168,11 @@ async fn an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_correct
     assert_eq!(logs[2].backup(io::sink()).await.unwrap_err().kind(), ErrorKind::StateMachine);
     until("another leader", async || logs[2].status().leader.filter(|it| *it != NodeId(3))).await;
     assert!(logs[2].status().outage.unwrap().contains("use another node"));
+    for consistency in [Consistency::Linearizable, Consistency::AtLeast(1), Consistency::Stale] {
+        assert_matches!(logs[2].read(consistency).await, Err(ReadError::Outvoted));
+    }
+    let refused = logs[2].propose_within(b"x".into(), Pace::Now, PATIENCE).await;
+    assert_eq!(refused.unwrap_err(), ProposeFailure::NotAccepted(ProposeError::Outvoted));
     compact(&[&logs[0], &logs[1]]).await;
     assert!(logs[..2].iter().all(|log| log.status().checkpoint_failure.is_none()));
     assert!(!is_compacted(&logs[2]).await);
@@ -177,6 +182,30 @@ async fn an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_correct
     logs[2] = open(&nodes[2]).await;
     compact(&[&logs[2], &logs[0], &logs[1]]).await;
     assert_eq!((rows(&logs[2]).await, logs[2].status().checkpoint_failure), (b"a".into(), None));
+    close_all(logs).await;
+}
+
+#[tokio::test]
+async fn an_outcome_that_is_pending_when_its_node_is_outvoted_is_unknown() {
+    let (_root, nodes, _) = cluster(3);
+    let _bug = fault(&nodes[2], "odd");
+    let logs = open_all(&nodes).await;
+    commit(&logs[2], b"a").await;
+    logs[0].change(Change::Transfer(Some(NodeId(1))), PATIENCE).await.unwrap();
+    // Without the checksum of node 2, no state has a majority.
+    let lagging = logs[1].read(Consistency::Stale).await.unwrap();
+    checkpoint(&logs[..1]).await;
+    until("the dispute", async || logs[2].status().checkpoint_warning).await;
+    commit(&logs[2], b"").await;
+    let state = logs[2].read(Consistency::Stale).await.unwrap();
+    let pending = logs[2].try_propose("b", Pace::Now).unwrap();
+    let is_committed =
+        async || logs[0].read(Consistency::Stale).await.ok()?.rows.strip_suffix(b"b").map(drop);
+    until("the commit", is_committed).await;
+    drop(lagging);
+    assert_matches!(timeout(PATIENCE, pending).await, Ok(Err(ProposeFailure::Unknown)));
+    assert!(failure(&logs[2]).await.contains("differs from that of most voters"));
+    drop(state);
     close_all(logs).await;
 }
 

@@ -253,7 +253,8 @@ async fn an_outvoted_database_is_never_reopened() {
     let _damage = fault(&nodes[2], "odd");
     let logs: [Log; 3] = [open(&nodes[0]).await, open(&nodes[1]).await, open(&nodes[2]).await];
     until("the report", async || {
-        logs[2].read(Consistency::AtLeast(commit(&logs[0], b"").await)).await.ok()?;
+        // The read fails once the node is outvoted.
+        drop(logs[2].read(Consistency::AtLeast(commit(&logs[0], b"").await)).await);
         for log in logs.iter().filter(|_| count_files(&nodes[2], "checkpoint-") == 0) {
             log.checkpoint().await;
         }

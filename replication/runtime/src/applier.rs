@@ -309,6 +309,11 @@ impl<S: StateMachine> Applier<S> {
         self.committed.notify_one();
     }
 
+    /// Gives the proposals that wait an unknown outcome.
+    pub(crate) fn drop_proposers(&self) {
+        self.progress().outcomes.drop_proposers();
+    }
+
     /// Returns a watch on the applied index.
     pub fn applied_watch(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - the core learns of corruption found by a reader or the scrub before anything relies on those entries;
-//! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's.
+//! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's;
+//! - a node whose checkpoint is outvoted accepts no proposal, and gives out no outcome or read index.
 
 use election::{Index, Micros};
 use replication::{Input, LostRange, Status};
@@ -129,6 +130,9 @@ impl<H: Host> Node<H> {
         let is_sole_voter = matches!(&config.voters[..], [voter] if voter.node == setup.node);
         let yields = outvoted == Outvoted::Now && !is_sole_voter;
         self.view.is_outvoted = outvoted != Outvoted::No;
+        if self.view.is_outvoted {
+            applier.drop_proposers();
+        }
         if self.replica.set_outvoted(yields) {
             self.push_input(Input::Wake);
         }

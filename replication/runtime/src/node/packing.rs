@@ -11,7 +11,7 @@ use replication::{Limits, Outcome, ProposeError, STAMP_BYTES};
 use super::{Host, Node, OutcomeOf};
 use crate::{
     StateMachine,
-    applier::{ProposeFailure, Proposers, deliver},
+    applier::{ProposeFailure, Proposers, Responder, deliver},
     shared_entry::{self, MARKER},
 };
 
@@ -23,7 +23,11 @@ impl<H: Host> Node<H> {
 
     /// Empties the open batch, and returns the body and the proposers of each entry.
     pub(super) fn take_entries(&mut self) -> (Vec<Bytes>, VecDeque<Proposers<OutcomeOf<H>>>) {
-        if self.opts_in() {
+        if self.view.is_outvoted {
+            for (_, responder) in std::mem::take(&mut self.open_batch) {
+                self.refuse(responder, ProposeError::Outvoted);
+            }
+        } else if self.opts_in() {
             self.refuse_unfit();
         }
         self.pending_commands += self.open_batch.len();
@@ -59,9 +63,13 @@ impl<H: Host> Node<H> {
             pending_proposals_max.saturating_sub(self.pending_commands).min(self.open_batch.len());
         refused.extend(self.open_batch.drain(admitted..).map(|(_, it)| (it, ProposeError::Busy)));
         for (responder, reason) in refused {
-            self.host.proposals_ended(Outcome::NotAccepted(reason), 1);
-            deliver(responder, Err(ProposeFailure::NotAccepted(reason)));
+            self.refuse(responder, reason);
         }
+    }
+
+    fn refuse(&mut self, responder: Responder<OutcomeOf<H>>, reason: ProposeError) {
+        self.host.proposals_ended(Outcome::NotAccepted(reason), 1);
+        deliver(responder, Err(ProposeFailure::NotAccepted(reason)));
     }
 }
 

@@ -36,7 +36,8 @@ pub enum Request<O> {
         /// Their urgency.
         pace: Pace,
     },
-    /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed.
+    /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed, or
+    /// this node is outvoted.
     Read {
         /// Receives the read index, or `None` without a leader.
         responder: oneshot::Sender<Option<u64>>,
@@ -79,6 +80,7 @@ impl<H: Host> Node<H> {
             Request::ProposeAll { commands, pace } => {
                 self.held_proposals.extend(commands, pace, &mut self.open_batch);
             }
+            Request::Read { responder, .. } if self.view.is_outvoted => deliver(responder, None),
             Request::Read { responder, pace } => {
                 let id = ReadId(self.allocate_id());
                 self.reads.insert(id, responder);
@@ -154,7 +156,7 @@ impl<H: Host> Node<H> {
             self.view.ready_index = index.map(Index);
         }
         if let Some(responder) = self.reads.remove(&id) {
-            deliver(responder, index);
+            deliver(responder, index.filter(|_| !self.view.is_outvoted));
         }
     }
 
@@ -189,12 +191,13 @@ impl<H: Host> Node<H> {
         self.pending_commands -= commands;
         self.host.proposals_ended(outcome, commands as u64);
         let failure = match outcome {
-            Outcome::Committed(index) => {
+            Outcome::Committed(index) if !self.view.is_outvoted => {
                 self.committed.push((index.0, responders));
                 return count;
             }
             Outcome::NotAccepted(failure) => ProposeFailure::NotAccepted(failure),
-            Outcome::Unknown => ProposeFailure::Unknown,
+            // An outvoted state may compute a wrong outcome.
+            Outcome::Committed(_) | Outcome::Unknown => ProposeFailure::Unknown,
         };
         for responder in responders.into_iter().flat_map(Proposers::into_responders) {
             deliver(responder, Err(failure));

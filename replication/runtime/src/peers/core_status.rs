@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use election::{Index, NodeId, Term};
-use replication::{Awaited, ClusterConfig, DiskSpace, Member, Replica, Role};
+use replication::{Awaited, ClusterConfig, DiskSpace, Member, ProposeError, Replica, Role};
 
 use super::storage::ClusterStorage;
 
@@ -79,19 +79,18 @@ impl CoreStatus {
 
     /// The reason why this node can serve neither writes nor linearizable reads, if it knows one.
     pub fn outage(&self) -> Option<Arc<str>> {
-        self.down.clone().or_else(|| self.stuck.or_else(|| self.difference()).map(Arc::from))
+        self.blockage()
+            .or_else(|| self.is_outvoted.then(|| ProposeError::Outvoted.to_string().into()))
     }
 
-    /// The reason why not even a stale read should use this node's state, if there is one.
-    pub fn distrust(&self) -> Option<Arc<str>> {
+    /// The reason why this node's requests would wait in vain, if it knows one.
+    pub fn blockage(&self) -> Option<Arc<str>> {
+        self.down.clone().or_else(|| self.stuck.map(Arc::from))
+    }
+
+    /// The reason why not even a stale read should use this node's state, while its disk may be an older copy.
+    pub fn unconfirmed_disk(&self) -> Option<Arc<str>> {
         let unchecked = "this node waits for the others to confirm that its disk is no older copy";
-        let wait =
-            self.awaited.as_ref().map(|_| self.down.clone().unwrap_or_else(|| unchecked.into()));
-        wait.or_else(|| self.difference().map(Arc::from))
-    }
-
-    fn difference(&self) -> Option<&'static str> {
-        self.is_outvoted
-            .then_some("this node's state differs from that of most voters, so use another node")
+        self.awaited.as_ref().map(|_| self.down.clone().unwrap_or_else(|| unchecked.into()))
     }
 }

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use replication::{Halt, quic};
+use replication::{Halt, ProposeError, quic};
 
 use crate::{
     CommandId,
@@ -62,6 +62,9 @@ pub enum ReadError {
     /// The entry cannot be read from this node's disk. If it is damaged, the node is fetching it from a peer.
     #[error("the entry cannot be read")]
     Damaged(#[source] Arc<wal::Error>),
+    /// A majority of the voters has another state, so this node's may be wrong. Try another node.
+    #[error("{}", ProposeError::Outvoted)]
+    Outvoted,
     /// The node has stopped.
     #[error("the node has stopped")]
     Stopped,

@@ -233,7 +233,8 @@ const fn is_transient(error: &ChangeError) -> bool {
             | ProposeError::Full
             | ProposeError::WouldSplit
             | ProposeError::Unsupported
-            | ProposeError::Stopped => false,
+            | ProposeError::Stopped
+            | ProposeError::Outvoted => false,
         },
     }
 }

@@ -24,7 +24,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Returns this node's state once it is recent enough.
     ///
     /// # Errors
-    /// [`ReadError::NoLeader`] for a linearizable read, or [`ReadError::Stopped`].
+    /// [`ReadError::NoLeader`] for a linearizable read, [`ReadError::Outvoted`] or [`ReadError::Stopped`].
     pub async fn read(&self, consistency: Consistency) -> Result<StateGuard<'_, S>, ReadError> {
         let mut index = match consistency {
             Consistency::Linearizable => self.read_index(Pace::Now).await?,
@@ -34,6 +34,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
         let mut place = None;
         loop {
             index = self.wait_until_applied(index).await? + 1;
+            self.check_not_outvoted()?;
             if let Some(state) = self.inner.applier.try_state() {
                 return Ok(state);
             }
@@ -44,14 +45,19 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Returns an index that covers every command which was acknowledged on any node before this call.
     ///
     /// # Errors
-    /// [`ReadError::NoLeader`] or [`ReadError::Stopped`].
+    /// [`ReadError::NoLeader`], [`ReadError::Outvoted`] or [`ReadError::Stopped`].
     pub async fn read_index(&self, pace: Pace) -> Result<u64, ReadError> {
         let (responder, response) = oneshot::channel();
         drop(self.inner.requests.send(Request::Read { responder, pace }).await);
-        self.unless_stopped(response)
-            .await
-            .map_err(|_stopped| ReadError::Stopped)?
-            .ok_or(ReadError::NoLeader)
+        let index = self.unless_stopped(response).await.map_err(|_stopped| ReadError::Stopped)?;
+        self.check_not_outvoted()?;
+        index.ok_or(ReadError::NoLeader)
+    }
+
+    /// The check of every read, for a server that reads the state through [`internals`](Self::internals).
+    #[doc(hidden)]
+    pub fn check_not_outvoted(&self) -> Result<(), ReadError> {
+        if self.inner.core.borrow().is_outvoted { Err(ReadError::Outvoted) } else { Ok(()) }
     }
 
     /// Follows the applied commands after this index, for as long as the log still has them.

@@ -96,7 +96,9 @@ impl From<ProposeError> for ProposeErrorV1 {
             ProposeError::Busy => Self::Busy,
             ProposeError::NoSpace => Self::NoSpace,
             // The core sends only the first of these. To a peer, they all mean that this node takes no proposals.
-            ProposeError::Draining | ProposeError::Stopped => Self::Draining,
+            ProposeError::Draining | ProposeError::Stopped | ProposeError::Outvoted => {
+                Self::Draining
+            }
             ProposeError::TooLarge => Self::TooLarge,
             ProposeError::NoSuccessor => Self::NoSuccessor,
             ProposeError::ConfigPending => Self::ConfigPending,

@@ -158,6 +158,7 @@ impl Core {
             Outcome::NotAccepted(ProposeError::Busy) => "busy",
             Outcome::NotAccepted(ProposeError::NoSpace) => "disk_full",
             Outcome::NotAccepted(ProposeError::Draining | ProposeError::Stopped) => "draining",
+            Outcome::NotAccepted(ProposeError::Outvoted) => "outvoted",
             Outcome::NotAccepted(ProposeError::TooLarge) => "too_large",
             Outcome::NotAccepted(ProposeError::NoSuccessor) => "no_successor",
             Outcome::NotAccepted(

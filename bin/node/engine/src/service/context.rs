@@ -177,9 +177,11 @@ impl RequestContext {
         token: TokenHash,
         freshness: Freshness,
     ) -> Result<(Caller, Self), ServiceError> {
-        if let Some(reason) = self.service.inner.core.borrow().distrust() {
+        if let Some(reason) = self.service.inner.core.borrow().unconfirmed_disk() {
             return Err(ReadError::Down(reason).into());
         }
+        let checked = self.service.inner.log.check_not_outvoted();
+        checked.map_err(|error| ReadError::Down(error.to_string().into()))?;
         match freshness {
             // Permissions are checked against the current state.
             Freshness::Linearizable | Freshness::At(_) => {

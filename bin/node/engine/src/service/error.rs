@@ -227,7 +227,10 @@ fn rejected_change(reason: ProposeError) -> ServiceError {
     let conflict =
         |code, message: &str, hint: &str| ServiceError::new(Kind::Conflict, code, message, hint);
     match reason {
-        ProposeError::NoLeader | ProposeError::Draining | ProposeError::Stopped => {
+        ProposeError::NoLeader
+        | ProposeError::Draining
+        | ProposeError::Stopped
+        | ProposeError::Outvoted => {
             ServiceError::unavailable("unavailable", "no leader accepted the change in time")
         }
         ProposeError::Busy | ProposeError::TooLarge => {

@@ -68,13 +68,19 @@ impl Service {
         let started = Instant::now();
         loop {
             let mut core = self.inner.core.clone();
-            if let Some(down) = core.borrow_and_update().outage() {
+            if let Some(down) = core.borrow_and_update().blockage() {
                 return Err(ReadError::Down(down));
             }
-            if let Ok(Ok(index)) = timeout_at(deadline, self.inner.log.read_index(pace)).await {
-                let index = self.applied(index, deadline).await?;
-                self.shared.staleness.record_confirmation(started);
-                return Ok(index);
+            match timeout_at(deadline, self.inner.log.read_index(pace)).await {
+                Ok(Ok(index)) => {
+                    let index = self.applied(index, deadline).await?;
+                    self.shared.staleness.record_confirmation(started);
+                    return Ok(index);
+                }
+                Ok(Err(error @ replicated_log::ReadError::Outvoted)) => {
+                    return Err(ReadError::Down(error.to_string().into()));
+                }
+                Ok(Err(_)) | Err(_) => {}
             }
             if Instant::now() + RETRY_PAUSE >= deadline {
                 return Err(ReadError::Unavailable);

@@ -251,7 +251,7 @@ impl Service {
     /// node may have newer information.
     fn enqueue(&self, body: &Bytes, pace: Pace) -> Result<QueuedProposal, Arc<str>> {
         let mut core = self.inner.core.clone();
-        if let Some(down) = core.borrow_and_update().outage() {
+        if let Some(down) = core.borrow_and_update().blockage() {
             return Err(down);
         }
         Ok(QueuedProposal { core, queued: self.inner.log.try_propose(body.clone(), pace) })
@@ -278,6 +278,9 @@ fn classify_error(reason: ProposeError) -> Attempt {
         // Space will not be freed while a client waits.
         ProposeError::NoSpace => return Attempt::Final(SubmitError::NoSpace),
         ProposeError::Stopped => return Attempt::Final(SubmitError::Unavailable),
+        ProposeError::Outvoted => {
+            return Attempt::Final(SubmitError::Down(reason.to_string().into()));
+        }
         ProposeError::NoQuorum => return Attempt::Final(SubmitError::TooFewCopies),
         ProposeError::NoLeader | ProposeError::Draining | ProposeError::NoSuccessor => {
             SubmitError::Unavailable

@@ -178,7 +178,7 @@ impl Service {
             && !self.inner.history.is_transferring()
             && self.repair_reason().is_none()
             && self.inner.core.borrow().stuck.is_none()
-            && !self.inner.core.borrow().is_outvoted
+            && self.inner.log.check_not_outvoted().is_ok()
     }
 
     /// Returns the reason for not being ready while part of the log is unreadable.
