@@ -11,8 +11,6 @@ use tests::{
 use crate::{PROGRAMS, undo::is_on_disk};
 
 const REBUILDS: &str = "now rebuilds it from the last checkpoint";
-/// Nodes compare their hashes after this many entries.
-const HASH_SAMPLE_INTERVAL: u64 = 1_024;
 
 /// Starts a team with one invite, and damages the state of node 1.
 async fn start_damaged(nodes: usize, fault: &str) -> (Cluster, Client, Cli) {
@@ -79,9 +77,9 @@ async fn a_damaged_state_heals_at_the_next_checkpoint_without_a_command() {
 async fn a_damaged_state_that_changes_outcomes_stops_no_node() {
     for nodes in [2, 3] {
         let (mut cluster, owner, cli) = start_damaged(nodes, "flip-outcomes").await;
-        let (writer, mut sent) = (cluster.client_with(&[2], owner.token()), 1);
-        while send(&writer, "hello").await.id < HASH_SAMPLE_INTERVAL {
-            sent += 1;
+        let (writer, sent) = (cluster.client_with(&[2], owner.token()), 20);
+        for _ in 0..sent {
+            send(&writer, "hello").await;
         }
         eventually("node 1 rebuilds", async || cluster.log(1).contains(REBUILDS)).await;
         cluster.ready(1).await;

@@ -5,6 +5,7 @@ mod backups;
 mod checkpoints;
 mod disputes;
 mod handles;
+mod hashes;
 mod interface;
 mod key_value;
 mod linearizability;

@@ -87,8 +87,9 @@ impl StateMachine for Rows {
         true
     }
 
+    /// It misses the zeros of the fault `odd`, so only a checkpoint shows those.
     fn hash(&self) -> Option<u64> {
-        Some(self.rows.len() as u64)
+        Some(self.rows.iter().filter(|row| **row != 0).count() as u64)
     }
 
     fn live(&self) -> IndexSet {

@@ -51,7 +51,6 @@ use crate::{
     database::Directory,
     error::StateError,
     history::History,
-    peers::HASH_SAMPLES_MAX,
     setup::Tuning,
     shared_entry::Sharing,
     start::{Start, level_of},
@@ -59,6 +58,8 @@ use crate::{
 
 /// Number of applied entries whose hash is kept, for divergence checks.
 const RECENT_HASHES_MAX: usize = 16_384;
+/// Number of hash samples that are kept. They cover a million entries, which is seconds of the heaviest load.
+const HASH_SAMPLES_MAX: usize = 1_024;
 /// The time after which applying releases the write lock, and responds to the proposers so far.
 const APPLY_TIME_MAX: Micros = Micros::from_millis(2);
 /// The apply thread reads the clock once for this many commands.
@@ -162,7 +163,7 @@ struct Progress<O> {
     applied: u64,
     is_stopped: bool,
     /// The hashes after the newest applied entries; the last of them is `applied`.
-    recent_hashes: VecDeque<u64>,
+    recent_hashes: VecDeque<Option<u64>>,
     outcomes: Outcomes<O>,
     /// That of the state at `applied`.
     sharing: Sharing,
@@ -171,9 +172,7 @@ struct Progress<O> {
     /// The end of the pause in inline applying.
     inline_from: Micros,
     waiting_readers: usize,
-    /// The hash of the state at `applied`.
-    hash: u64,
-    /// The most recent indexes at which nodes compare state, ascending, with their hashes.
+    /// The most recent indexes that all nodes sample, ascending, with their hashes.
     hash_samples: VecDeque<(u64, u64)>,
     urgency: CheckpointUrgency,
 }
@@ -193,13 +192,12 @@ impl<S: StateMachine> Applier<S> {
             commit: index,
             applied: index,
             is_stopped: false,
-            recent_hashes: VecDeque::new(),
+            recent_hashes: VecDeque::from([start.state.hash().filter(|_| index > 0)]),
             outcomes: Outcomes::new(),
             sharing,
             further_commands: 0,
             inline_from: Micros(0),
             waiting_readers: 0,
-            hash: start.state.hash().unwrap_or(0),
             hash_samples: VecDeque::new(),
             urgency: CheckpointUrgency {
                 last: index,
@@ -327,22 +325,19 @@ impl<S: StateMachine> Applier<S> {
     /// Returns the applied index and its state hash, without waiting for the state lock.
     pub fn applied_and_hash(&self) -> (u64, u64) {
         let progress = self.progress();
-        (progress.applied, progress.hash)
+        (progress.applied, progress.recent_hashes.back().copied().flatten().unwrap_or(0))
     }
 
-    /// Returns the state hash after entry `index`, or `None` if it is not yet applied or no longer kept.
+    /// Returns the state hash after entry `index`, or `None` if it is not yet applied, no longer kept, or there is none.
     pub fn hash_at(&self, index: u64) -> Option<u64> {
-        let progress = self.progress();
-        let back = usize::try_from(progress.applied.checked_sub(index)?).ok()?;
-        progress.recent_hashes.iter().nth_back(back).copied()
+        let Progress { applied, recent_hashes, hash_samples, .. } = &*self.progress();
+        let back = usize::try_from(applied.checked_sub(index)?).ok()?;
+        let sample =
+            || Some(hash_samples[hash_samples.binary_search_by_key(&index, |it| it.0).ok()?].1);
+        recent_hashes.iter().nth_back(back).copied().unwrap_or_else(sample)
     }
 
-    /// Returns the most recent comparison indexes, ascending, with their state hashes.
-    pub(crate) fn hash_samples(&self) -> Vec<(u64, u64)> {
-        self.progress().hash_samples.iter().copied().collect()
-    }
-
-    /// Returns the newest comparison index and its hash, or `(0, 0)` if there is none.
+    /// Returns the newest sampled index and its hash, or `(0, 0)` if there is none.
     pub(crate) fn newest_hash_sample(&self) -> (u64, u64) {
         self.progress().hash_samples.back().copied().unwrap_or_default()
     }
@@ -525,13 +520,13 @@ impl<S: StateMachine> Applier<S> {
         for entry in entries {
             let (index, commands) = (entry.index, sharing.count(entry));
             let hash = results.as_slice()[commands - 1].hash;
-            (progress.applied, progress.hash) = (index, hash.unwrap_or(0));
+            progress.applied = index;
             let outcomes = results.by_ref().take(commands).filter_map(|it| it.outcome);
             progress.outcomes.pair(index, outcomes, &mut responses);
             if progress.recent_hashes.len() == RECENT_HASHES_MAX {
                 progress.recent_hashes.pop_front();
             }
-            progress.recent_hashes.push_back(hash.unwrap_or(0));
+            progress.recent_hashes.push_back(hash);
             // The first sample finds a node that has started from another initial state.
             if let Some(hash) =
                 hash.filter(|_| index == 1 || index.is_multiple_of(self.hash_sample_interval))

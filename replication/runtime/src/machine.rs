@@ -109,8 +109,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// Receives an entry that is not a command.
     fn pass(&mut self, _index: u64, _marker: Marker) {}
 
-    /// Returns a hash of the state. Nodes compare their hashes, and one that differs from the majority stops. It is
-    /// called after every entry, so keep a running hash.
+    /// Returns a hash of the state. Nodes compare their hashes several times a second, and one that differs from the
+    /// majority stops. Keep a running hash: it is called after every entry, and a difference must last to be noticed.
     fn hash(&self) -> Option<u64> {
         None
     }

@@ -19,7 +19,7 @@ pub mod storage;
 mod voter_view;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicU64},
 };
 
@@ -36,7 +36,7 @@ pub use self::{
     voter_view::{ChangeReport, Votes},
 };
 use self::{
-    divergence::compare_hashes,
+    divergence::{PeerHashes, compare_hashes, compare_peers},
     failover::FailoverReport,
     health::{ClusterHealth, PeerWait, VoterView},
     links::{Cause, LinksReport},
@@ -44,9 +44,6 @@ use self::{
     storage::{CheckReport, ComparisonReport, StorageReport},
 };
 use crate::{clock::Clock, datadir::level_hold::HoldFile};
-
-/// Number of recent state hashes that a node keeps for comparison with its peers.
-pub const HASH_SAMPLES_MAX: usize = 32;
 
 /// A node counts as reachable for this long after its last report, plus the slack of the links.
 const REACHABLE_FOR: Micros = Micros::from_millis(1_000);
@@ -71,7 +68,7 @@ pub struct Report {
     pub level: u16,
     /// The number of unreadable entries in its log.
     pub faulty: u64,
-    /// The newest index at which nodes compare their states, and the running hash there.
+    /// The newest index whose hash all nodes keep as a sample, and the running hash there.
     pub hash_sample: (u64, u64),
     pub extension: ReportExtension,
 }
@@ -166,8 +163,7 @@ struct PeerRecord {
     /// When the node reported last, even if the link was lost since.
     last: Option<Micros>,
     known: Option<LastKnown>,
-    /// The state hashes that the node reported, by ascending index.
-    hash_samples: VecDeque<(u64, u64)>,
+    hashes: PeerHashes,
     /// The result of probing its client port since the link went down.
     probed: Option<Cause>,
     /// The entry that its disk has lost by being an older copy, until it reports that entry again.
@@ -212,7 +208,7 @@ impl Reports {
         }
     }
 
-    /// Builds this node's report. `hash_sample` is the newest comparison index with its state hash.
+    /// Builds this node's report. `hash_sample` is the newest sampled index with its state hash.
     pub fn report(
         &self,
         view: &CoreStatus,
@@ -320,12 +316,7 @@ impl Reports {
         let (report, volatile) = Report::decode(bytes)?;
         let mut nodes = self.nodes();
         let record = nodes.entry(node).or_default();
-        if report.hash_sample.0 > 0 && record.hash_samples.back() != Some(&report.hash_sample) {
-            record.hash_samples.push_back(report.hash_sample);
-            if record.hash_samples.len() > HASH_SAMPLES_MAX {
-                record.hash_samples.pop_front();
-            }
-        }
+        record.hashes.record(&report);
         record.known = Some(LastKnown::of(&report));
         // A node that stops for its rollback can still send reports until then.
         record.rolled_back.take_if(|held| report.durable >= held.0);
@@ -344,25 +335,18 @@ impl Reports {
         Some(host_us.saturating_add(self.age(reported).0))
     }
 
-    /// Compares this node's state hashes with those that `voters` reported.
-    pub fn compare_hashes(&self, own: &[(u64, u64)], voters: &[NodeId]) -> HashComparison {
-        let nodes = self.nodes();
-        let at = |node: NodeId, index: u64| {
-            let hash_samples = &nodes.get(&node)?.hash_samples;
-            hash_samples
-                .iter()
-                .rev()
-                .find(|hash_sample| hash_sample.0 == index)
-                .map(|hash_sample| hash_sample.1)
-        };
-        let comparisons = own.iter().rev().map(|&(index, hash)| {
-            let reported: Vec<u64> = voters
-                .iter()
-                .filter_map(|node| if *node == self.me { Some(hash) } else { at(*node, index) })
-                .collect();
-            compare_hashes(index, hash, &reported, voters.len())
-        });
-        comparisons.max_by_key(HashComparison::severity).unwrap_or(HashComparison::Agrees)
+    /// Compares this node's state hashes up to `applied` with those that `voters` reported.
+    pub fn compare_hashes(
+        &self,
+        applied: u64,
+        own: impl Fn(u64) -> Option<u64>,
+        voters: &[NodeId],
+    ) -> HashComparison {
+        let mut nodes = self.nodes();
+        nodes.values_mut().for_each(|record| record.hashes.compare(applied, &own));
+        let peers = voters.iter().filter(|node| **node != self.me);
+        let peers = Vec::from_iter(peers.filter_map(|node| Some(&nodes.get(node)?.hashes)));
+        compare_peers(&peers, voters.contains(&self.me), voters.len())
     }
 
     /// Records a request to bind a store. The sender may not be a member yet.

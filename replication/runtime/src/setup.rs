@@ -57,7 +57,7 @@ pub struct Tuning {
     pub steady_load_entries: u64,
     /// The largest batch that the consensus thread applies itself.
     pub inline_entries_max: u64,
-    /// The entries between two comparisons of the state's hash.
+    /// The entries between two samples of the state's hash. It is the same on all nodes.
     pub hash_sample_interval: u64,
     /// The bytes that one step of a compaction reads and writes.
     pub compaction_step_bytes: usize,

@@ -141,7 +141,7 @@ impl<H: Host> Node<H> {
     fn compare_hashes(&mut self) -> Result<(), CoreError> {
         let voters = Vec::from_iter(self.view.config.voters.iter().map(|member| member.node));
         let Shared { applier, history, reports, clock, .. } = &self.shared;
-        match reports.compare_hashes(&applier.hash_samples(), &voters) {
+        match reports.compare_hashes(applier.applied(), |index| applier.hash_at(index), &voters) {
             HashComparison::Agrees => {
                 self.logged.split = None;
                 Ok(())
@@ -150,6 +150,7 @@ impl<H: Host> Node<H> {
             HashComparison::Split { index } => {
                 // The right node may be the first to stop, which ends the split. The wrong one must heal nevertheless.
                 let since = *self.logged.split.get_or_insert_with(|| {
+                    tracing::warn!(index, "this node's state hash differs from a voter's");
                     history.request_comparison(applier.urgency().last);
                     clock.monotonic()
                 });
