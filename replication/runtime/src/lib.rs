@@ -18,6 +18,8 @@ pub mod testing;
 #[doc(hidden)]
 pub mod addresses;
 #[doc(hidden)]
+pub mod app;
+#[doc(hidden)]
 pub mod applier;
 #[doc(hidden)]
 pub mod archiver;
@@ -74,6 +76,11 @@ pub use election::{Micros, NodeId, StoreId};
 pub use replication::{Change, Member, ProposeError, Role, Setting};
 pub use wal::IndexSet;
 
+#[cfg(feature = "tokio")]
+#[doc(inline)]
+pub use self::app::Replicated;
+#[doc(inline)]
+pub use self::app::{App, CallError, Cause, Context, Data, VALUE_BYTES_MAX};
 #[cfg(feature = "tokio")]
 pub use self::replicated_log::{
     BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command,

@@ -4,6 +4,7 @@ mod checkpoint_io;
 
 use std::{fmt, io, path::Path};
 
+use bytes::Bytes;
 use wal::IndexSet;
 
 pub(crate) use self::checkpoint_io::ENCODE;
@@ -104,6 +105,18 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     #[must_use]
     fn shares_entries(_level: u16) -> bool {
         false
+    }
+
+    /// Receives the stored commands after this state when a node opens, before it applies any or contacts its peers. A
+    /// version that would misread them can refuse here, while the previous one can still open the directory.
+    ///
+    /// # Errors
+    /// A command that `apply` would find unsupported. `open` then fails.
+    fn check_commands(
+        &self,
+        _commands: &mut dyn Iterator<Item = Bytes>,
+    ) -> Result<(), Unsupported> {
+        Ok(())
     }
 
     /// Receives an entry that is not a command.

@@ -13,6 +13,7 @@ mod read;
 mod restore;
 mod sharing_level;
 mod status;
+mod stored_commands;
 mod subscription;
 mod supervisor;
 
@@ -51,7 +52,7 @@ use self::{identity::Identity, metrics::Counters, supervisor::Ending};
 use crate::{Observer, StateMachine, clock::Clock, node::Request};
 
 /// The pause before a refused request is repeated, or a status is read again.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// The least time that an attempt gets, because its outcome is unknown if that runs out.
 const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(100);
 /// Longer waits are shortened to about a century, so that the deadline does not overflow.
@@ -163,9 +164,13 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Transfers leadership for at most `within`, so that the cluster does not wait for an election, and then closes
     /// the node.
     pub async fn leave(&self, within: Duration) -> Stopped {
+        self.begin_to_leave(within);
+        self.stopped().await
+    }
+
+    pub(crate) fn begin_to_leave(&self, within: Duration) {
         // The queue is full or closed if the node is already closing.
         let _is_closing = self.close.try_send(within);
-        self.stopped().await
     }
 
     /// Closes the node at once. Its directory and its port are free when this returns.
@@ -186,7 +191,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
         ending.ok().and_then(|ending| ending.reason.clone()).unwrap_or(Stopped::Closed)
     }
 
-    fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.inner.requests.is_closed() || self.ending.borrow().reason.is_some()
     }
 
@@ -196,11 +201,11 @@ impl<S: StateMachine> ReplicatedLog<S> {
 }
 
 /// The end of a call that retries for `within`, and makes at least one attempt.
-fn deadline(within: Duration) -> Instant {
+pub(crate) fn deadline(within: Duration) -> Instant {
     Instant::now() + within.clamp(ATTEMPT_TIME_MIN, WAIT_MAX)
 }
 
-fn has_time_to_retry(deadline: Instant) -> bool {
+pub(crate) fn has_time_to_retry(deadline: Instant) -> bool {
     Instant::now() + RETRY_PAUSE + ATTEMPT_TIME_MIN < deadline
 }
 

@@ -286,6 +286,12 @@ impl<O: PartialEq + fmt::Debug> Observed<O> {
     }
 }
 
+impl Mistake {
+    pub(crate) const fn new(text: String) -> Self {
+        Self { command: None, text }
+    }
+}
+
 impl fmt::Debug for Mistake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)

@@ -102,7 +102,7 @@ impl Error {
         Self { kind, text: text.into(), command: None, cause: Arc::default() }
     }
 
-    pub(super) fn invalid(text: impl Into<String>) -> Self {
+    pub(crate) fn invalid(text: impl Into<String>) -> Self {
         Self::new(ErrorKind::Invalid, text)
     }
 

@@ -81,6 +81,8 @@ pub struct MemberStatus {
     pub address: String,
     /// The committed entries that it had not applied at its last report, or `None` if it does not respond.
     pub lag: Option<u64>,
+    /// The highest feature level that its program supports, or `None` if it does not respond.
+    pub level: Option<u16>,
 }
 
 impl Status {
@@ -107,6 +109,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
                 node: it.member.node,
                 store: it.member.store,
                 address: it.member.peer,
+                level: it.report.as_ref().filter(|_| !is_stopped).map(|report| report.level),
                 lag: it
                     .report
                     .filter(|_| !is_stopped)

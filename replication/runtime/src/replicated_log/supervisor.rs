@@ -7,7 +7,7 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
 };
 
-use super::{Error, Internals, Launch, sharing_level};
+use super::{Error, Internals, Launch, sharing_level, stored_commands};
 use crate::{
     Observer, StateMachine,
     datadir::fork_marker::{self, ForkMarker},
@@ -123,6 +123,7 @@ impl<S: StateMachine> Supervisor<S> {
         // The core refuses data above this version's level, with the better advice.
         let (directory, level) = (&deployment.data_dir, booted.loaded.level());
         if level <= setup.level {
+            stored_commands::check(directory, &booted.loaded)?;
             sharing_level::check::<S>(directory, level)?;
             sharing_level::record::<S>(directory, setup.level)?;
         }
