@@ -5,8 +5,8 @@ use std::{
     fs::{self, File},
     io::{BufRead as _, BufReader, Write as _},
     net::TcpStream,
-    path::{Path, PathBuf},
-    process::{Child, Command},
+    path::Path,
+    process::{Child, Command, Stdio},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
     thread,
     time::{Duration, Instant},
@@ -40,32 +40,17 @@ impl Drop for StopOnDrop<'_> {
     }
 }
 
-/// Cargo builds the examples next to the tests, unless `--test` selects one.
 fn example() -> Command {
-    // Cargo puts a test below `PROFILE/build`, and an example into `PROFILE/examples`.
-    let test = std::env::current_exe().unwrap();
-    let profile = test.ancestors().find(|it| it.ends_with("build")).and_then(Path::parent);
-    let program = profile.unwrap().join("examples/key_value");
-    assert!(
-        program.exists(),
-        "run `cargo test -p replicated-log -p replicated-log-tests`, which builds {}",
-        program.display()
-    );
-    Command::new(program)
-}
-
-fn output_of(cluster: &Path, id: usize) -> PathBuf {
-    cluster.join(format!("output-{id}"))
+    super::example("key_value")
 }
 
 fn start(cluster: &Path, id: usize, address: &str) -> Process {
-    let output = File::options().create(true).append(true).open(output_of(cluster, id)).unwrap();
     Process(
         example()
             .arg("serve")
             .arg(cluster.join(format!("node-{id}")))
             .arg(address)
-            .stdout(output)
+            .stdout(Stdio::null())
             .spawn()
             .unwrap(),
     )
@@ -153,8 +138,8 @@ fn disturb(cluster: &Path, addresses: &[String], writes: &AtomicU64) {
     };
     let wait_for_transfer = |id| {
         let has_copied =
-            || fs::read_to_string(output_of(cluster, id)).unwrap().contains("opens again");
-        wait_for("a state transfer", || has_copied().then_some(()));
+            |status: String| status.starts_with("ok") && !status.contains("reopenings: 0");
+        wait_for("a state transfer", || has_copied(status(id)).then_some(()));
         wait_for("a read", || request(&addresses[id - 1], "get 0").starts_with("ok").then_some(()));
     };
     let mut nodes: BTreeMap<usize, Process> = (1..=3).map(|id| (id, start(id))).collect();
@@ -224,19 +209,17 @@ fn the_example_applies_a_write_once_through_a_restore_and_the_loss_of_two_disks(
         .unwrap();
     let start_all = |name| [1, 2, 3].map(|id| start(&path(name), id, &addresses[id - 1]));
     let nodes = start_all("old");
-    let session = insist(&addresses, "session");
     // A write returns the previous value, so a second application would return its own number.
-    let put =
-        |number: u64| insist(&addresses, &format!("once {session} {number} put key {number}"));
+    let put = |number: u64| insist(&addresses, &format!("once write-{number} put key {number}"));
     assert_eq!([put(1), put(1), put(2)], ["-", "-", "1"]);
     let mut stream = TcpStream::connect(&addresses[0]).unwrap();
     stream.write_all(b"backup\n").unwrap();
     std::io::copy(&mut stream, &mut File::create(path("planned.backup")).unwrap()).unwrap();
     assert_eq!([put(3), insist(&addresses[2..], "get key")], ["2", "3"]);
-    // The survivor's copy may still be on its way to the disk.
+    // The survivor's copy may still be on its way to the disk. In CBOR, a letter gives the length of a short text.
     let segment = path("old/node-3/seg-00000000000000000001.wal");
     wait_for("the copy", || {
-        fs::read(&segment).unwrap().windows(9).position(|it| it == b"put key 3")
+        fs::read(&segment).unwrap().windows(8).position(|it| it == b"evaluea3")
     });
     drop(nodes);
     for lost in ["old/node-1", "old/node-2"] {

@@ -1,5 +1,6 @@
 //! Tests of the public interface, with real sockets and disks.
 
+mod app;
 mod applying;
 mod backups;
 mod checkpoints;
@@ -19,6 +20,8 @@ mod versions;
 
 use std::{
     net::{TcpListener, UdpSocket},
+    path::Path,
+    process::Command,
     sync::atomic::{AtomicU16, Ordering},
     time::Duration,
 };
@@ -36,4 +39,18 @@ fn free_address() -> String {
     addresses
         .find(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
         .unwrap()
+}
+
+/// Cargo builds the examples next to the tests, unless `--test` selects one.
+fn example(name: &str) -> Command {
+    // Cargo puts a test below `PROFILE/build`, and an example into `PROFILE/examples`.
+    let test = std::env::current_exe().unwrap();
+    let profile = test.ancestors().find(|it| it.ends_with("build")).and_then(Path::parent);
+    let program = profile.unwrap().join("examples").join(name);
+    assert!(
+        program.exists(),
+        "run `cargo test -p replicated-log -p replicated-log-tests`, which builds {}",
+        program.display()
+    );
+    Command::new(program)
 }

@@ -4,16 +4,16 @@
 //! `add ID ADDRESS` or `backup`. The first three return `ok` and the previous value, which is `-` for a new key. A response
 //! of `retry` means that nothing was done, and `unknown` that the request may still take effect.
 //!
-//! To write exactly once, get a `session`, prefix each write with `once SESSION NUMBER`, and repeat it until it is `ok`.
+//! A client that repeats a write prefixes it with `once ID`, where the id is unique to that write.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 
-use std::{collections::BTreeMap, env, error::Error, io::stdout, path::Path, time::Duration};
+use std::{collections::BTreeMap, env, error::Error, io::stdout, path::Path};
 
 use replicated_log::{
-    Applied, Change, ChangeError, CheckpointError, Chunks, Consistency, LEVEL_MIN, LogError,
-    Options, Pace, ProposeFailure, ReplicatedLog, Sessions, Sink, StateMachine, Stopped,
-    Unsupported, backup_directory, create_cluster, create_node, member, restore_cluster,
+    App, CallError, Change, ChangeError, Context, Options, Replicated, create_cluster, create_node,
+    member,
 };
+use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
@@ -24,89 +24,71 @@ use tokio::{
 const USAGE: &str = "usage: key_value [serve NODE_DIR CLIENT_ADDRESS | create DIR ID PEER_ADDRESS | \
                      backup STOPPED_NODE_DIR | restore BACKUP DIR PEER_ADDRESS...]";
 const LINE_BYTES_MAX: u64 = 4_096;
-/// Earlier versions of this program did not share entries, and their clusters can be upgraded one node at a time.
-const SHARING_LEVEL: u16 = LEVEL_MIN + 1;
-const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The state. A large one would use a persistent map, whose clones share their memory.
-#[derive(Clone, Debug, Default, PartialEq, serde::Deserialize, serde::Serialize)]
-struct Store {
-    map: BTreeMap<String, String>,
-    sessions: Sessions<String>,
+#[derive(Clone, Default, Deserialize, Hash, PartialEq, Serialize)]
+struct Store(BTreeMap<String, String>);
+
+#[derive(Clone, Deserialize, Hash, PartialEq, Serialize)]
+enum Write {
+    Put { key: String, value: String },
+    CompareAndSwap { key: String, expected: Option<String>, value: String },
 }
 
-fn write(map: &mut BTreeMap<String, String>, words: &[&str]) -> String {
-    let previous = match *words {
-        ["cas", key, old, _] if map.get(key).map_or("-", |it| it) != old => map.get(key).cloned(),
-        ["cas", key, _, value] | ["put", key, value] => map.insert(key.into(), value.into()),
-        _ => return "error expected put or cas".to_owned(),
-    };
-    format!("ok {}", previous.as_deref().unwrap_or("-"))
-}
+impl App for Store {
+    type Command = Write;
+    /// The previous value.
+    type Reply = Option<String>;
 
-impl StateMachine for Store {
-    type Outcome = String;
-    type Event = ();
-
-    fn apply(&mut self, _: u64, time_us: u64, line: &[u8]) -> Result<Applied<Self>, Unsupported> {
-        let line = String::from_utf8_lossy(line);
-        Ok(Applied::new(match &*Vec::from_iter(line.split_whitespace()) {
-            ["session"] => format!("ok {}", self.sessions.open(time_us)),
-            ["once", id, n, words @ ..] if let (Ok(id), Ok(n)) = (id.parse(), n.parse()) => {
-                let outcome = self.sessions.apply(id, n, time_us, || write(&mut self.map, words));
-                outcome.unwrap_or_else(|error| format!("error {error}"))
+    fn apply(&mut self, write: Write, _context: Context) -> Option<String> {
+        match write {
+            Write::CompareAndSwap { key, expected, .. }
+                if self.0.get(&key) != expected.as_ref() =>
+            {
+                self.0.get(&key).cloned()
             }
-            words => write(&mut self.map, words),
-        }))
-    }
-
-    fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_vec(self).map_err(Sink::error)?)
-    }
-
-    fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
-        postcard::from_bytes(&chunks.concat()?).map_err(CheckpointError::malformed)
-    }
-
-    fn shares_entries(level: u16) -> bool {
-        level >= SHARING_LEVEL
-    }
-
-    fn is_canonical(&self, _level: u16) -> bool {
-        true
-    }
-
-    fn difference(&self, loaded: &Self) -> Option<String> {
-        (self != loaded).then(|| "the store".to_owned())
-    }
-}
-
-async fn respond(log: &ReplicatedLog<Store>, line: &str) -> String {
-    match *line.split_whitespace().collect::<Vec<_>>() {
-        ["put", _, _] | ["cas", _, _, _] | ["session"] | ["once", ..] => {
-            match log.propose_within(line.into(), Pace::Now, TIMEOUT).await {
-                Ok(submitted) => submitted.outcome,
-                Err(error @ ProposeFailure::NotAccepted(_)) => format!("retry {error}"),
-                Err(ProposeFailure::Unknown) => "unknown".to_owned(),
+            Write::Put { key, value } | Write::CompareAndSwap { key, value, .. } => {
+                self.0.insert(key, value)
             }
         }
-        ["get", key] => match log.read(Consistency::Linearizable).await {
-            Ok(store) => format!("ok {}", store.map.get(key).map_or("-", String::as_str)),
-            Err(error) => format!("retry {error}"),
-        },
-        ["status"] => format!("ok {:?}", log.status()),
+    }
+}
+
+fn parse(words: &[&str]) -> Option<Write> {
+    match *words {
+        ["put", key, value] => Some(Write::Put { key: key.into(), value: value.into() }),
+        ["cas", key, expected, value] => {
+            let expected = (expected != "-").then(|| expected.into());
+            Some(Write::CompareAndSwap { key: key.into(), expected, value: value.into() })
+        }
+        _ => None,
+    }
+}
+
+async fn respond(node: &Replicated<Store>, line: &str) -> String {
+    let result = match &*Vec::from_iter(line.split_whitespace()) {
+        ["get", key] => node.read(|store| store.0.get(*key).cloned()).await,
+        ["once", id, words @ ..] if let Some(write) = parse(words) => {
+            node.call_once(id, &write).await
+        }
+        words if let Some(write) = parse(words) => node.call(&write).await,
+        ["status"] => return format!("ok {:?} {:?}", node.status(), node.metrics()),
         ["add", id, address] if let Ok(id) = id.parse() => {
-            match log.change(Change::Add(member(id, address)), TIMEOUT).await {
-                Ok(index) => format!("ok {index}"),
+            return match node.change(Change::Add(member(id, address))).await {
+                Ok(()) => "ok added".to_owned(),
                 Err(ChangeError::OutcomeUnknown) => "unknown".to_owned(),
                 Err(error) => format!("retry {error}"),
-            }
+            };
         }
-        _ => "error expected get, put, cas, session, once, status, add or backup".to_owned(),
+        _ => return "error expected get, put, cas, once, status, add or backup".to_owned(),
+    };
+    match result {
+        Ok(value) => format!("ok {}", value.as_deref().unwrap_or("-")),
+        Err(CallError::Unknown(_)) => "unknown".to_owned(),
+        Err(error) => format!("retry {error}"),
     }
 }
 
-async fn serve_client(log: ReplicatedLog<Store>, stream: TcpStream) -> std::io::Result<()> {
+async fn serve_client(node: Replicated<Store>, stream: TcpStream) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     loop {
         let mut line = String::new();
@@ -116,35 +98,23 @@ async fn serve_client(log: ReplicatedLog<Store>, stream: TcpStream) -> std::io::
         } else if line.trim() == "backup" {
             let stream = stream.into_inner().into_std()?;
             stream.set_nonblocking(false)?;
-            return log.backup(stream).await.map(drop).map_err(std::io::Error::other);
+            return node.backup(stream).await.map(drop).map_err(std::io::Error::other);
         }
-        stream.write_all(format!("{}\n", respond(&log, &line).await).as_bytes()).await?;
+        stream.write_all(format!("{}\n", respond(&node, &line).await).as_bytes()).await?;
     }
 }
 
 async fn serve(directory: &str, address: &str) -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind(address).await?;
     let mut options = Options::new(directory);
-    options.level = SHARING_LEVEL;
     // These are far below the defaults, so that a short demonstration compacts its log.
     (options.checkpoint_bytes, options.segment_bytes) = (32 << 10, 1 << 20);
+    let node = Replicated::<Store>::open(options).await?;
+    println!("{directory} serves clients on {address}");
     loop {
-        let (log, mut clients) =
-            (ReplicatedLog::open(options.clone(), Store::default()).await?, JoinSet::new());
-        println!("{directory} serves clients on {address}");
-        let stopped = loop {
-            tokio::select! {
-                stopped = log.stopped() => break stopped,
-                client = listener.accept() => drop(clients.spawn(serve_client(log.clone(), client?.0))),
-                Some(_) = clients.join_next() => {}
-            }
-        };
-        match stopped {
-            Stopped::Transferred => {
-                println!("{directory} opens again, with a copied or rebuilt state");
-            }
-            Stopped::Failed(error) => return Err(error.into()),
-            Stopped::Closed | _ => return Ok(()),
+        tokio::select! {
+            stopped = node.stopped() => return Ok(stopped?),
+            client = listener.accept() => drop(tokio::spawn(serve_client(node.clone(), client?.0))),
         }
     }
 }
@@ -177,12 +147,12 @@ async fn main() -> Result<(), String> {
         ["create", directory, id, address] if let Ok(id) = id.parse() => {
             create_node(directory, id, address).map(drop).map_err(Into::into)
         }
-        ["backup", directory] => backup_directory(directory, Store::default(), stdout())
+        ["backup", directory] => Replicated::<Store>::backup_directory(directory, stdout())
             .map(|info| eprintln!("{info:?}"))
             .map_err(Into::into),
         ["restore", backup, directory, ref addresses @ ..] => {
             let nodes = Vec::from_iter((1..).zip(addresses.iter().copied()));
-            restore_cluster::<Store>(backup, directory, &nodes).map(drop).map_err(Into::into)
+            Replicated::<Store>::restore(backup, directory, &nodes).map(drop).map_err(Into::into)
         }
         _ => Err(USAGE.into()),
     };

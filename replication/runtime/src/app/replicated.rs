@@ -52,6 +52,7 @@ struct Current<A: App> {
     log: Log<A>,
     /// The session outlasts a reopening, so the calls that wait are still applied once.
     caller: Caller,
+    reopenings: u64,
 }
 
 /// Ends its call when it is dropped.
@@ -77,8 +78,11 @@ impl<A: App> Replicated<A> {
         }
         let (ending, ended) = watch::channel(None);
         let (closing, is_closing) = watch::channel(false);
-        let current =
-            Current { log: Arc::clone(&log), caller: Caller::new::<A>(Limits::default()) };
+        let current = Current {
+            log: Arc::clone(&log),
+            caller: Caller::new::<A>(Limits::default()),
+            reopenings: 0,
+        };
         let node =
             Arc::new(Node { current: Mutex::new(current), version: 0.into(), closing, ended });
         let supervised = supervise(Arc::downgrade(&node), log, options, is_closing);
@@ -284,7 +288,11 @@ async fn supervise<A: App>(
             () = closed => return Ok(()),
         };
         if let Some(node) = node.upgrade() {
-            node.current().log = Arc::clone(&log);
+            // The old state may be large, so it is dropped after the lock.
+            let _old = node.with(|current| {
+                current.reopenings += 1;
+                std::mem::replace(&mut current.log, Arc::clone(&log))
+            });
         }
     }
 }

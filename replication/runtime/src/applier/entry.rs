@@ -4,6 +4,7 @@
 //! version may have applied it. Only a recovery skips commands, which its operator names.
 
 use std::{
+    any::Any,
     fmt,
     panic::{self, AssertUnwindSafe},
 };
@@ -14,7 +15,7 @@ use wal::{Entry, EntryKind};
 
 use crate::{
     Applied, CommandId, Marker, StateMachine, Unsupported, check::catch_panic, error::StateError,
-    shared_entry::Sharing, start::level_of,
+    shared_entry::Sharing, start::level_of, testing::Mistake,
 };
 
 /// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
@@ -52,9 +53,9 @@ pub fn apply_entry<S: StateMachine>(
         Ok(applied) => {
             applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand { index, reason })
         }
-        Err(_panic) => Err(match entry.payload.get(STAMP_BYTES..) {
+        Err(panic) => Err(match entry.payload.get(STAMP_BYTES..) {
             Some(command) if entry.kind == EntryKind::Command => {
-                panicked::<S>(CommandId { index, position: 0 }, command)
+                panicked::<S>(CommandId { index, position: 0 }, command, &*panic)
             }
             Some(_) | None => {
                 StateError::Panicked { index, position: None, kind: format!("{:?}", entry.kind) }
@@ -94,8 +95,8 @@ pub fn apply_commands<S: StateMachine>(
             let hash = if position + 1 == count { state.hash() } else { None };
             Ok(AppliedEntry { outcome: Some(outcome), event, hash, weight })
         }));
-        let applied =
-            applied.map_err(|_panic| panicked::<S>(CommandId { index, position }, command))?;
+        let applied = applied
+            .map_err(|panic| panicked::<S>(CommandId { index, position }, command, &*panic))?;
         on_result(applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand {
             index,
             reason: format!("command {} of {count}: {reason}", position + 1),
@@ -107,7 +108,12 @@ pub fn apply_commands<S: StateMachine>(
 fn panicked<S: StateMachine>(
     CommandId { index, position }: CommandId,
     command: &[u8],
+    panic: &(dyn Any + Send),
 ) -> StateError {
+    // A check has failed, perhaps for an earlier command. Unlike a panic's message, its text holds no user's data.
+    if let Some(mistake) = panic.downcast_ref::<Mistake>() {
+        return StateError::Panicked { index, position: None, kind: mistake.to_string() };
+    }
     // The bug may be in a decoder that `describe` also uses.
     let kind = catch_panic(|| S::describe(command))
         .unwrap_or_else(|_panic| "`describe` panicked too".to_owned());

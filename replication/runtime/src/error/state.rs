@@ -27,7 +27,7 @@ pub enum StateError {
     Panicked {
         /// The entry's index.
         index: u64,
-        /// The command's position in the entry, or `None` if the entry is not a command.
+        /// The command's position in the entry, or `None` if no command of it is to blame.
         position: Option<usize>,
         /// The kind of command, without any user's text.
         kind: String,

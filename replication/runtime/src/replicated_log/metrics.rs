@@ -33,6 +33,8 @@ pub struct Metrics {
     pub sync_time: Duration,
     /// The bytes that they made durable.
     pub synced_bytes: u64,
+    /// The times that a [`Replicated`](crate::Replicated) has opened this node again, with a copied or rebuilt state.
+    pub reopenings: u64,
 }
 
 #[derive(Debug, Default)]
@@ -66,6 +68,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             syncs: counters.syncs.load(Relaxed),
             sync_time: Duration::from_micros(counters.sync_us.load(Relaxed)),
             synced_bytes: counters.synced_bytes.load(Relaxed),
+            reopenings: 0,
         }
     }
 }

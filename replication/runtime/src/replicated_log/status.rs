@@ -32,6 +32,8 @@ pub struct Status {
     pub commit: u64,
     /// The index up to which it has applied the log.
     pub applied: u64,
+    /// The index of its newest checkpoint that has passed all checks, or 0 if there is none.
+    pub checkpoint: u64,
     /// The feature level that every member supports.
     pub level: u16,
     /// The members that vote. A promoted learner is listed once its promotion is committed.
@@ -88,7 +90,7 @@ pub struct MemberStatus {
 impl Status {
     /// Removes the figures that change with every command.
     fn without_progress(mut self) -> Self {
-        (self.commit, self.applied, self.free_bytes) = (0, 0, 0);
+        (self.commit, self.applied, self.checkpoint, self.free_bytes) = (0, 0, 0, 0);
         self.members.iter_mut().for_each(|member| member.lag = member.lag.and(Some(0)));
         self
     }
@@ -134,6 +136,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             leader: core.leader,
             commit: core.commit.0,
             applied,
+            checkpoint: self.inner.store.archive.checkpoints().first().map_or(0, |it| it.index),
             level: core.level.max(self.restored_level()),
             voters,
             learners,

@@ -9,7 +9,10 @@ use election::NodeId;
 use replication::Change;
 
 use super::{App, CallError, Machine, Replicated, version_at};
-use crate::{BackupInfo, ChangeError, Error, Metrics, Status, restore_cluster};
+use crate::{
+    BackupInfo, ChangeError, CommandId, Error, Metrics, Status, backup_directory_without,
+    restore_cluster,
+};
 
 impl<A: App> Replicated<A> {
     /// Returns the leader, the members and the failures that the cluster would survive, as far as this node knows.
@@ -40,10 +43,11 @@ impl<A: App> Replicated<A> {
         version_at(self.status().level)
     }
 
-    /// Returns counters since the node was last opened.
+    /// Returns the node's counters. They begin again when it reopens.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
-        self.log().metrics()
+        let current = self.node.current();
+        Metrics { reopenings: current.reopenings, ..current.log.metrics() }
     }
 
     /// Adds, removes or replaces a member, or changes a setting.
@@ -89,6 +93,29 @@ impl<A: App> Replicated<A> {
     /// See [`ReplicatedLog::backup`](crate::ReplicatedLog::backup).
     pub async fn backup(&self, writer: impl Write + Send + 'static) -> Result<BackupInfo, Error> {
         self.log().backup(writer).await
+    }
+
+    /// Writes a backup of a stopped node, to recover when most disks are lost. It blocks.
+    ///
+    /// # Errors
+    /// See [`backup_directory`](crate::backup_directory).
+    pub fn backup_directory(
+        directory: impl AsRef<Path>,
+        writer: impl Write,
+    ) -> Result<BackupInfo, Error> {
+        Self::backup_directory_without(directory, &[], writer)
+    }
+
+    /// Writes a backup of a stopped node without some commands, to recover from a panic in [`App::apply`]. It blocks.
+    ///
+    /// # Errors
+    /// See [`backup_directory_without`].
+    pub fn backup_directory_without(
+        directory: impl AsRef<Path>,
+        skipped: &[CommandId],
+        writer: impl Write,
+    ) -> Result<BackupInfo, Error> {
+        backup_directory_without(directory, Machine::<A>::default(), skipped, writer)
     }
 
     /// Like [`create_cluster`](crate::create_cluster), but the new cluster begins with the state in the file `backup`.
