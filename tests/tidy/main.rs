@@ -216,6 +216,9 @@ fn cores_read_no_clock_and_no_hash_order() {
 #[test]
 fn step_machines_read_no_clock_and_start_no_thread() {
     let outside = [
+        // It only gives applications the log's time as a `SystemTime`.
+        "app.rs",
+        "app/replicated",
         "threads",
         "replicated_log",
         "certificates",

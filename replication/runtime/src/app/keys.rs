@@ -6,8 +6,9 @@
 //! | key 16 | command 8 | expiry u64 | length u32 | reply | ...
 //! ```
 
-use std::{collections::HashMap, fmt, iter};
+use std::{fmt, iter};
 
+use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -35,6 +36,15 @@ impl Key {
 
 fn digest<const N: usize>(bytes: &[u8]) -> [u8; N] {
     *Sha256::digest(bytes).first_chunk().expect("no digest here is longer than SHA-256")
+}
+
+/// A digest is already uniform, so the index needs no hasher and no random seed.
+const fn hash(digest: &[u8; 16]) -> u64 {
+    (u128::from_le_bytes(*digest) >> 64) as u64
+}
+
+fn add(index: &mut HashTable<(u64, usize)>, digest: &[u8; 16], offset: usize) {
+    index.insert_unique(hash(digest), (hash(digest), offset), |it| it.0);
 }
 
 struct Record<'a> {
@@ -71,9 +81,9 @@ pub(super) struct Keys {
     start: usize,
     /// The bytes that were removed from the front of the buffer.
     removed: usize,
-    /// The offset of each record, counting those bytes. It is only looked up, so its order has no effect. Most copies
-    /// are only written or compared, so it is built at its first use.
-    index: Option<HashMap<[u8; 16], usize>>,
+    /// The hash and the offset of each record, counting those bytes. Most copies of the table are only written or
+    /// compared, so this is built at its first use.
+    index: Option<HashTable<(u64, usize)>>,
 }
 
 impl Keys {
@@ -91,9 +101,14 @@ impl Keys {
     pub(super) fn find(&mut self, key: &Key) -> Result<Option<&[u8]>, Refusal> {
         let (bytes, first) = (&self.buffer[self.start..], self.removed + self.start);
         let index = self.index.get_or_insert_with(|| {
-            Record::all(bytes).map(|(offset, record)| (*record.digest, first + offset)).collect()
+            let mut index = HashTable::new();
+            Record::all(bytes).for_each(|(offset, it)| add(&mut index, it.digest, first + offset));
+            index
         });
-        match index.get(&key.digest).and_then(|offset| Record::first_of(&bytes[offset - first..])) {
+        let same_hash = index.iter_hash(hash(&key.digest)).filter(|it| it.0 == hash(&key.digest));
+        let mut records =
+            same_hash.filter_map(|(_, offset)| Record::first_of(&bytes[offset - first..]));
+        match records.find(|record| *record.digest == key.digest) {
             Some(record) if *record.command == key.command => Ok(Some(record.reply)),
             Some(_) => Err(Refusal::KeyReused),
             None if bytes.len() as u64 >= key.table_bytes_max => Err(Refusal::KeysFull),
@@ -103,7 +118,7 @@ impl Keys {
 
     pub(super) fn insert(&mut self, key: &Key, reply: &[u8], time_us: u64) {
         if let Some(index) = &mut self.index {
-            index.insert(key.digest, self.removed + self.buffer.len());
+            add(index, &key.digest, self.removed + self.buffer.len());
         }
         let expires_us = time_us.saturating_add(key.lifetime_us).to_le_bytes();
         let length = u32::try_from(reply.len()).expect("a reply has a limit").to_le_bytes();
@@ -116,7 +131,12 @@ impl Keys {
         while let Some(record) = Record::first_of(&self.buffer[self.start..])
             && record.expires_us < time_us
         {
-            self.index.as_mut().map(|index| index.remove(record.digest));
+            let entry = (hash(record.digest), self.removed + self.start);
+            if let Some(index) = &mut self.index
+                && let Ok(found) = index.find_entry(entry.0, |it| *it == entry)
+            {
+                found.remove();
+            }
             self.start += record.size;
         }
         if self.start > self.buffer.len() / 2 {
