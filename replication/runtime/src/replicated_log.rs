@@ -32,6 +32,7 @@ use tokio::{
     time::Instant,
 };
 
+pub(crate) use self::backup::open_stopped;
 pub use self::{
     backup::{BackupInfo, backup_directory, backup_directory_lossy, backup_directory_without},
     error::{Error, ErrorKind, ReadError},

@@ -34,6 +34,8 @@ pub(super) enum Mistake {
     ClockOfSeconds,
     SkippedField,
     Panic,
+    /// The two variants of the program handle this differently.
+    ChangedRule,
 }
 
 impl<const CHECKS: bool> App for Sloppy<CHECKS> {
@@ -53,6 +55,7 @@ impl<const CHECKS: bool> App for Sloppy<CHECKS> {
                 self.noise = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs()
             }
             Mistake::SkippedField => self.forgotten += 1,
+            Mistake::ChangedRule => self.noise = CHECKS.into(),
             Mistake::Panic => panic!("a bug"),
         }
         self.count

@@ -11,7 +11,7 @@ use super::{
     queue::{lossy, v1, v2},
     try_open,
 };
-use crate::interface::{cluster, commit, open};
+use crate::interface::{cluster, commit, open, until};
 
 #[tokio::test]
 async fn a_version_that_inserts_a_variant_and_a_field_is_rolled_out_node_by_node() {
@@ -123,4 +123,33 @@ async fn a_node_with_another_program_stops_and_harms_no_other() {
     };
     assert_matches!(error.kind(), ErrorKind::TooOld | ErrorKind::StateMachine, "{error}");
     assert_eq!(nodes[1].call(&v1::Command::Add("b".into())).await, Ok(2));
+}
+
+#[tokio::test]
+async fn a_program_that_replays_old_commands_differently_does_not_open() {
+    let (_directory, directories, _) = cluster(1);
+    let (data, record) = (&directories[0], directories[0].join("LAST_RESULT"));
+    for is_killed in [true, false] {
+        let node = try_open::<Sloppy<false>>(data).await.unwrap();
+        node.call(&Mistake::ChangedRule).await.unwrap();
+        if is_killed {
+            // The first record may be from before the call.
+            for _ in 0..2 {
+                fs::remove_file(&record).unwrap_or_default();
+                node.call(&Mistake::None).await.unwrap();
+                until("a record", async || record.exists().then_some(())).await;
+            }
+            drop(node);
+            until("the end of the node", async || {
+                Replicated::<Sloppy<false>>::backup_directory(data, Vec::new()).ok()
+            })
+            .await;
+        } else {
+            node.close().await;
+        }
+        let error = try_open::<Sloppy<true>>(data).await.unwrap_err();
+        assert_contains(&error, &["another result", "`context.version`", record.to_str().unwrap()]);
+    }
+    fs::remove_file(&record).unwrap();
+    try_open::<Sloppy<true>>(data).await.unwrap().call(&Mistake::None).await.unwrap();
 }

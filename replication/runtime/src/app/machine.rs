@@ -106,7 +106,7 @@ impl<A: App> Machine<A> {
         (identity.initial == self.identity.initial).ok_or_else(|| {
             format!(
                 "the cluster began with another `Default` of `{}`, from which its log is replayed. Keep that value in \
-                 every version, let a new field be an `Option` that is `None`, and make other changes with a command",
+                 every run and version, let a new field be an `Option` that is `None`, and make other changes with a command",
                 any::type_name::<A>()
             )
         })

@@ -1,11 +1,13 @@
-//! The handle of an [`App`]: runs its calls and reads on tokio, and opens the node again when it must.
+//! The handle of an [`App`]: runs its calls and reads on tokio.
 
+mod last_result;
 mod operations;
+mod supervisor;
 
 use std::{
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU16, Ordering},
     },
     time::Duration,
@@ -13,7 +15,8 @@ use std::{
 
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout, timeout_at},
+    task::spawn_blocking,
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{App, Call, CallError, Caller, Cause, Limits, Machine, Next, level_of, version_at};
@@ -23,29 +26,29 @@ use crate::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The interval of [`Caller::tick`].
-const TICK: Duration = Duration::from_secs(1);
-/// The time that a leader has to hand over when it is closed.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Log<A> = Arc<ReplicatedLog<Machine<A>>>;
 
 /// One node of a replicated [`App`]. Clones are handles to the same node, which stops when the last one is dropped.
 ///
-/// Every method works on every node. The node has its own threads, and a task on the tokio runtime that has opened it.
+/// Every method works on every node. The node has its own threads, and the methods need a tokio runtime with timers.
 pub struct Replicated<A: App> {
-    node: Arc<Node<A>>,
+    owner: Arc<Owner<A>>,
     timeout: Duration,
+}
+
+/// The part that only the handles share. Dropping it stops the node.
+struct Owner<A: App> {
+    node: Arc<Node<A>>,
+    /// Becomes true when the node is to close.
+    closing: watch::Sender<bool>,
+    ended: supervisor::Ended,
 }
 
 struct Node<A: App> {
     current: Mutex<Current<A>>,
     /// The version that all nodes run, as last seen in the state.
     version: AtomicU16,
-    /// Becomes true when the node is to close.
-    closing: watch::Sender<bool>,
-    /// Set once the node has stopped and does not open again.
-    ended: watch::Receiver<Option<Result<(), Error>>>,
 }
 
 struct Current<A: App> {
@@ -69,6 +72,9 @@ impl<A: App> Replicated<A> {
             return Err(Error::invalid("set `App::VERSION` instead of `Options::level`"));
         }
         options.level = level_of(A::VERSION);
+        let directory = options.directory.clone();
+        let checked = spawn_blocking(move || last_result::check::<A>(&directory)).await;
+        checked.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
         let log = Arc::new(ReplicatedLog::open(options.clone(), Machine::default()).await?);
         // The replay can fail after the node has started.
         if log.is_stopped()
@@ -76,24 +82,17 @@ impl<A: App> Replicated<A> {
         {
             return Err(error);
         }
-        let (ending, ended) = watch::channel(None);
-        let (closing, is_closing) = watch::channel(false);
-        let current = Current {
-            log: Arc::clone(&log),
-            caller: Caller::new::<A>(Limits::default()),
-            reopenings: 0,
-        };
-        let node =
-            Arc::new(Node { current: Mutex::new(current), version: 0.into(), closing, ended });
-        let supervised = supervise(Arc::downgrade(&node), log, options, is_closing);
-        tokio::spawn(async move { ending.send_replace(Some(supervised.await)) });
-        Ok(Self { node, timeout: TIMEOUT })
+        let current = Current { log, caller: Caller::new::<A>(Limits::default()), reopenings: 0 };
+        let node = Arc::new(Node { current: Mutex::new(current), version: 0.into() });
+        let closing = watch::Sender::new(false);
+        let ended = supervisor::spawn(Arc::clone(&node), options, closing.subscribe())?;
+        Ok(Self { owner: Arc::new(Owner { node, closing, ended }), timeout: TIMEOUT })
     }
 
     /// Returns a handle whose calls, reads and changes of the cluster give up after this time, instead of 30 seconds.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
-        Self { node: Arc::clone(&self.node), timeout }
+        Self { owner: Arc::clone(&self.owner), timeout }
     }
 
     /// Applies a command exactly once, and returns its reply when it is on the disks of a quorum. This retries through
@@ -153,7 +152,7 @@ impl<A: App> Replicated<A> {
 
     /// Hands over the leadership, and closes the node for all handles. Its directory and its port are then free.
     pub async fn close(&self) {
-        self.node.closing.send_replace(true);
+        self.owner.closing.send_replace(true);
         drop(self.stopped().await);
     }
 
@@ -162,15 +161,14 @@ impl<A: App> Replicated<A> {
     /// # Errors
     /// The node has failed, and was not closed. The text says why, and how to fix it.
     pub async fn stopped(&self) -> Result<(), Error> {
-        let mut ended = self.node.ended.clone();
-        // The task is gone without a result if its runtime has ended, which closes the node.
+        let mut ended = self.owner.ended.clone();
         let ended = ended.wait_for(Option::is_some).await;
         ended.ok().and_then(|ended| ended.clone()).unwrap_or(Ok(()))
     }
 
     async fn run(&self, call: Call) -> Result<A::Reply, CallError> {
         let deadline = deadline(self.timeout);
-        let Running(node, call) = &mut Running(&self.node, call);
+        let Running(node, call) = &mut Running(&self.owner.node, call);
         let stopped = timeout_at(deadline, async {
             loop {
                 let version = node.version_for(call).await;
@@ -240,13 +238,17 @@ impl<A: App> Replicated<A> {
     }
 
     fn log(&self) -> Log<A> {
-        Arc::clone(&self.node.current().log)
+        self.owner.node.log()
     }
 }
 
 impl<A: App> Node<A> {
     fn current(&self) -> MutexGuard<'_, Current<A>> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn log(&self) -> Log<A> {
+        Arc::clone(&self.current().log)
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Current<A>) -> T) -> T {
@@ -256,61 +258,11 @@ impl<A: App> Node<A> {
     /// Returns the version that all nodes run, and reads it again unless it suffices for this call.
     async fn version_for(&self, call: &Call) -> u16 {
         if self.version.load(Ordering::Relaxed) < call.since() {
-            let log = Arc::clone(&self.current().log);
+            let log = self.log();
             let version = Box::pin(log.read(Consistency::Stale)).await.map_or(0, |it| it.version());
             self.version.fetch_max(version, Ordering::Relaxed);
         }
         self.version.load(Ordering::Relaxed)
-    }
-}
-
-/// Runs the node until it is closed or fails, and opens it again when it has a better state on its disk.
-async fn supervise<A: App>(
-    node: Weak<Node<A>>,
-    mut log: Log<A>,
-    options: Options,
-    mut closing: watch::Receiver<bool>,
-) -> Result<(), Error> {
-    loop {
-        // This also ends when the last handle is dropped.
-        let closed = async { drop(closing.wait_for(|is_closing| *is_closing).await) };
-        let mut closed = std::pin::pin!(closed);
-        let stopped = tokio::select! {
-            stopped = log.stopped() => stopped,
-            () = release_replies(&node, &log) => log.stopped().await,
-            () = &mut closed => return result_of(log.leave(LEAVE_TIMEOUT).await),
-        };
-        if !matches!(stopped, Stopped::Transferred) {
-            return result_of(stopped);
-        }
-        log = tokio::select! {
-            opened = ReplicatedLog::open(options.clone(), Machine::default()) => Arc::new(opened?),
-            () = closed => return Ok(()),
-        };
-        if let Some(node) = node.upgrade() {
-            // The old state may be large, so it is dropped after the lock.
-            let _old = node.with(|current| {
-                current.reopenings += 1;
-                std::mem::replace(&mut current.log, Arc::clone(&log))
-            });
-        }
-    }
-}
-
-fn result_of(stopped: Stopped) -> Result<(), Error> {
-    if let Stopped::Failed(error) = stopped { Err(error) } else { Ok(()) }
-}
-
-/// Runs the caller's timer until the last handle is dropped.
-async fn release_replies<A: App>(node: &Weak<Node<A>>, log: &Log<A>) {
-    while let Some(request) = node.upgrade().map(|node| node.current().caller.tick()) {
-        if let Some(request) = request
-            && log.propose(request.clone(), Pace::Background).await.is_ok()
-            && let Some(node) = node.upgrade()
-        {
-            node.current().caller.on_released(&request);
-        }
-        sleep(TICK).await;
     }
 }
 
@@ -320,10 +272,10 @@ impl<A: App> Drop for Running<'_, A> {
     }
 }
 
-impl<A: App> Drop for Node<A> {
-    /// The task would close the node too, but only after an `open` that follows at once has found it running.
+impl<A: App> Drop for Owner<A> {
+    /// The supervisor would close the node too, but only after an `open` that follows at once has found it running.
     fn drop(&mut self) {
-        self.current().log.begin_to_leave(Duration::ZERO);
+        self.node.log().begin_to_leave(Duration::ZERO);
     }
 }
 

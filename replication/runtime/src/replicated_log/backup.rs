@@ -180,12 +180,7 @@ fn backup_stopped<S: StateMachine>(
         Err(CheckError::Lossy) => Err(lossy("backup_directory_lossy")),
         checked => checked.map_err(unreliable),
     };
-    let levels = Levels { restored: identity::restored_level(directory), supported: u16::MAX };
-    let disk = RealIo::read_only(directory)
-        .map_err(FileError::io("open", directory))
-        .map_err(Error::of)?;
-    let log = Overlay::over(Arc::new(disk)).and_then(StoppedLog::open).map_err(Error::of)?;
-    let mut end = log.start(initial, levels).map_err(Error::of)?;
+    let (log, mut end) = open_stopped(directory, initial)?;
     require(end.check_load(&log.store.archive).map(warn_of_encoding))?;
     let committed = peer_watermarks::read_stopped(directory).committed.index.max(end.at.index);
     let damaged_from = apply_rest(&log, &mut end, skipped)?;
@@ -205,6 +200,20 @@ fn backup_stopped<S: StateMachine>(
     let info =
         write(&end.state, end.at, end.level(), live.count(0, end.at.index.0), entries, writer)?;
     Ok(BackupInfo { committed: committed.0, damaged_from, lost, ..info })
+}
+
+/// Opens the files of a stopped node without changing them, and loads its newest checkpoint.
+pub(crate) fn open_stopped<S: StateMachine>(
+    directory: &Path,
+    initial: S,
+) -> Result<(StoppedLog, Start<S>), Error> {
+    let levels = Levels { restored: identity::restored_level(directory), supported: u16::MAX };
+    let disk = RealIo::read_only(directory)
+        .map_err(FileError::io("open", directory))
+        .map_err(Error::of)?;
+    let log = Overlay::over(Arc::new(disk)).and_then(StoppedLog::open).map_err(Error::of)?;
+    let start = log.start(initial, levels).map_err(Error::of)?;
+    Ok((log, start))
 }
 
 /// Applies the log after the checkpoint, and returns its first damaged index. The commands after that one could do

@@ -98,7 +98,7 @@ impl Error {
         })
     }
 
-    pub(super) fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
         Self { kind, text: text.into(), command: None, cause: Arc::default() }
     }
 
@@ -110,7 +110,7 @@ impl Error {
         Self::new(ErrorKind::Stopped, format!("the node has stopped: {fix}"))
     }
 
-    pub(super) fn of(error: impl Into<StartError>) -> Self {
+    pub(crate) fn of(error: impl Into<StartError>) -> Self {
         let error = error.into();
         let kind = match &error {
             StartError::Log(error) => kind_of_log(error),

@@ -46,7 +46,7 @@ impl<A: App> Replicated<A> {
     /// Returns the node's counters. They begin again when it reopens.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
-        let current = self.node.current();
+        let current = self.owner.node.current();
         Metrics { reopenings: current.reopenings, ..current.log.metrics() }
     }
 
