@@ -3,6 +3,7 @@
 //! `cargo bench -- NAME` runs the benchmarks whose name contains `NAME`, including those that a plain run leaves out.
 //! `cargo bench -- --check` runs all of them, and fails if a figure misses its target.
 
+mod app;
 mod append;
 mod read;
 mod reopen;
@@ -21,10 +22,16 @@ use self::table::Table;
 /// A benchmark adds rows to the table, or prints its own report. It keeps its files below the directory.
 type Run = fn(&Path, &mut Table) -> Result<()>;
 
-/// The benchmarks of a plain run, which take about a minute together.
-const USUAL: [(&str, Run); 3] =
-    [("wal_append", append::run), ("wal_read", read::run), ("replicated_log", replicated::run)];
-const ON_REQUEST: [(&str, Run); 8] = [
+/// The benchmarks of a plain run, which take about two minutes together.
+const USUAL: [(&str, Run); 4] = [
+    ("wal_append", append::run),
+    ("wal_read", read::run),
+    ("replicated_log", replicated::run),
+    ("app_calls", app::calls),
+];
+const ON_REQUEST: [(&str, Run); 10] = [
+    ("app_keys", app::keys),
+    ("app_memory", |dir, _| app::memory(dir)),
     ("wal_points", |dir, _| read::points(dir)),
     ("wal_reopen", |dir, _| reopen::run(dir)),
     ("wal_space", |dir, _| space::run(dir)),

@@ -1,5 +1,5 @@
-//! Compares the replicated log with raft-rs over raft-engine. All sync on a majority. Ours runs with and
-//! without shared entries, and raft-rs with and without TLS and the same packing.
+//! Compares the replicated log with raft-rs over raft-engine. All sync on a majority. Ours runs as an `App`,
+//! and with and without shared entries, and raft-rs with and without TLS and the same packing.
 
 use std::{env, path::Path, time::Duration};
 
@@ -100,7 +100,7 @@ const SETTINGS: [Setting; 7] = [
     },
 ];
 
-/// The clusters of one setting: ours with and without sharing, the four variants of raft-rs, and any baselines.
+/// The clusters of one setting: ours through `Replicated` and with and without sharing, the four variants of raft-rs, and any baselines.
 struct Systems {
     clusters: Vec<(&'static str, Cluster)>,
     _network: Option<Network>,
@@ -131,7 +131,7 @@ fn compare_in(setting: &Setting, dir: &Path, is_selected: impl Fn(&str) -> bool)
 
 /// Returns the rate of the faster plain raft-rs.
 fn report_ratios(setting: &Setting, in_flight: usize, target: Option<f64>, figures: &[Vec<Figures>]) -> f64 {
-    let [shared, single, inline, thread, tls, packing, baselines @ ..] = figures else { return 0.0 };
+    let [calls, shared, single, inline, thread, tls, packing, baselines @ ..] = figures else { return 0.0 };
     let rate = |rounds: &[Figures]| median_of(rounds, |it| it.per_second);
     let plain = if rate(inline) > rate(thread) { inline } else { thread };
     let report = |name: &str, ours: &[Figures], other: &[Figures], target: Option<f64>| {
@@ -142,6 +142,7 @@ fn report_ratios(setting: &Setting, in_flight: usize, target: Option<f64>, figur
         }
     };
     let ([rate_target, p99_target, written_target], is_capped) = (CAPPED_TARGETS, setting.name == CAPPED.name);
+    report("call / TLS and packing", calls, packing, None);
     report("shared / plain raft-rs", shared, plain, target);
     report("shared / TLS and packing", shared, packing, target.map(|_| 1.0));
     report("shared / single", shared, single, (in_flight == 1).then_some(SAME_TARGET));
@@ -174,6 +175,7 @@ impl Systems {
         };
         let (this, segment_bytes) = (env::current_exe()?, options().segment_bytes);
         let mut clusters = vec![
+            ("ours, exactly-once calls", start_on(hosts(&this)?, dir, segment_bytes, Entries::Calls)?),
             ("ours, shared entries", start_on(hosts(&this)?, dir, segment_bytes, Entries::Shared)?),
             ("ours, single entries", start_on(hosts(&this)?, dir, segment_bytes, Entries::Single)?),
             ("raft-rs, inline syncs", raft_rs::start(hosts(&this)?, dir, Variant::InlineSyncs)?),

@@ -7,6 +7,7 @@
 //! - every system has the same proposers and the same commands;
 //! - a node ends when its standard input does, so none outlives the benchmark.
 
+mod app;
 mod holdfast;
 mod load;
 
@@ -23,11 +24,11 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 pub use self::{
-    holdfast::{Entries, newest_checkpoint, serve_if_requested, start, start_on},
+    holdfast::{Entries, serve_if_requested, start, start_on},
     load::{Load, Node, serve, wait_for_checkpoints},
 };
 use crate::{
-    files_bytes, is_full_run,
+    files_bytes, is_full_run, memory_bytes,
     wal::{Figures, Workload},
     written_bytes,
 };
@@ -136,6 +137,14 @@ impl Cluster {
     /// A directory cannot be read.
     pub fn bytes(&self) -> Result<u64> {
         (1..=self.processes.len()).map(|id| files_bytes(&node_dir(&self.dir, id), &[""])).sum()
+    }
+
+    /// The resident memory of all nodes, without the pages of files.
+    ///
+    /// # Errors
+    /// The system does not report it.
+    pub fn memory_bytes(&self) -> Result<f64> {
+        self.processes.iter().map(|it| memory_bytes(&it.child.id().to_string(), "RssAnon")).sum()
     }
 
     /// Waits until the nodes have stopped preparing files, which would slow down the next measurement.

@@ -26,7 +26,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use benches::{
     Threshold::{AtLeast, AtMost},
     interleave, median, median_ratio, memory_bytes,
-    replicated::{CHECKPOINTS, NODES, free_addresses, newest_checkpoint, wait_for_checkpoints},
+    replicated::{CHECKPOINTS, NODES, free_addresses, wait_for_checkpoints},
     report_line, report_target,
 };
 use replicated_log::{
@@ -92,7 +92,7 @@ async fn execute(log: &mut ReplicatedLog<Store>, directory: &str, line: &str) ->
             let (rows, end) = (rows.parse()?, u64::MAX / 2);
             let next = Arc::new(AtomicU64::new(rows));
             let clients = start_writes(log, &next, end, rows);
-            wait_for_checkpoints(CHECKPOINTS, || newest_checkpoint(log)).await;
+            wait_for_checkpoints(CHECKPOINTS, || log.status().checkpoint).await;
             let written = next.swap(end, Relaxed) - rows;
             clients.join_all().await;
             return Ok(written as f64 / started.elapsed().as_secs_f64());

@@ -8,11 +8,11 @@ use replicated_log::{
     Sink, StateMachine, Unsupported, create_cluster,
 };
 
-use super::{Cluster, Host, Node, loopback_hosts, serve};
+use super::{Cluster, Host, Node, app::AppNode, loopback_hosts, serve};
 
-/// The first argument of a node's process, without and with shared entries.
-const ROLE: &str = "holdfast-node";
-const SHARING_ROLE: &str = "holdfast-sharing-node";
+/// The first argument of a node's process, for each kind of [`Entries`].
+const ROLES: [&str; 4] =
+    ["holdfast-node", "holdfast-sharing-node", "holdfast-call-node", "holdfast-once-node"];
 
 /// The entries of the measured log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -21,6 +21,10 @@ pub enum Entries {
     Single,
     /// Concurrent commands share one.
     Shared,
+    /// They share one, and go through `Replicated::call`.
+    Calls,
+    /// They share one, and go through `Replicated::call_once` with a new key each.
+    KeyedCalls,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -81,14 +85,8 @@ impl<const SHARES: bool> Node for ReplicatedLog<Sum<SHARES>> {
     }
 
     fn newest_checkpoint(&self) -> u64 {
-        newest_checkpoint(self)
+        self.status().checkpoint
     }
-}
-
-/// Returns the index of the newest checkpoint that a node has installed, or 0 if there is none.
-#[must_use]
-pub fn newest_checkpoint<S: StateMachine>(log: &ReplicatedLog<S>) -> u64 {
-    log.internals().store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index)
 }
 
 /// Starts up to three nodes on loopback, below `dir`, with the default options except for the size of a segment.
@@ -115,8 +113,7 @@ pub fn start_on(
     let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
     let nodes: Vec<_> = (1..).zip(addresses.iter().map(String::as_str)).collect();
     create_cluster(dir.path().join("nodes"), &nodes)?;
-    let role = if entries == Entries::Shared { SHARING_ROLE } else { ROLE };
-    Cluster::start(dir, hosts, &[role, &segment_bytes.to_string()])
+    Cluster::start(dir, hosts, &[ROLES[entries as usize], &segment_bytes.to_string()])
 }
 
 /// In a process that [`start`] has started, runs the node and exits.
@@ -126,17 +123,23 @@ pub fn start_on(
 #[expect(clippy::exit, reason = "the process has no other job")]
 pub fn serve_if_requested() -> Result<()> {
     if let [_, role, segment_bytes, _id, dir] = &env::args().collect::<Vec<_>>()[..]
-        && [ROLE, SHARING_ROLE].contains(&role.as_str())
+        && let Some(kind) = ROLES.iter().position(|it| it == role)
     {
         let mut options = Options::new(dir);
         options.segment_bytes = segment_bytes.parse()?;
         // Only a smoke run has segments so small that this changes the default.
         options.checkpoint_bytes = options.checkpoint_bytes.min(options.segment_bytes);
-        if role == SHARING_ROLE {
-            serve(async { Ok(ReplicatedLog::open(options, Sum::<true>::default()).await?) })?;
-        } else {
-            serve(async { Ok(ReplicatedLog::open(options, Sum::<false>::default()).await?) })?;
-        }
+        match [Entries::Single, Entries::Shared, Entries::Calls, Entries::KeyedCalls][kind] {
+            Entries::Single => {
+                serve(async { Ok(ReplicatedLog::open(options, Sum::<false>::default()).await?) })
+            }
+            Entries::Shared => {
+                serve(async { Ok(ReplicatedLog::open(options, Sum::<true>::default()).await?) })
+            }
+            entries @ (Entries::Calls | Entries::KeyedCalls) => {
+                serve(AppNode::open(options, entries == Entries::KeyedCalls))
+            }
+        }?;
         process::exit(0);
     }
     Ok(())

@@ -55,6 +55,8 @@ pub trait Node: 'static {
 pub enum Load {
     /// This many proposals in flight, of this many bytes each.
     Proposals(usize, usize),
+    /// This many proposals in flight, until about this many are done.
+    Counted(usize, usize),
     /// This many batches in flight, of this many commands each.
     Batches(usize, usize),
     /// This many proposals per second. A latency counts from the time at which the proposal was due.
@@ -75,7 +77,7 @@ impl Load {
         match self {
             Self::Proposals(_, bytes) => bytes,
             Self::Batches(_, size) => size * COMMAND_BYTES,
-            Self::Paced(_) => COMMAND_BYTES,
+            Self::Counted(..) | Self::Paced(_) => COMMAND_BYTES,
             Self::Reads(_) => 0,
         }
     }
@@ -83,6 +85,7 @@ impl Load {
     fn parse(words: &[&str]) -> Result<Self> {
         Ok(match *words {
             ["proposals", count, bytes] => Self::Proposals(count.parse()?, bytes.parse()?),
+            ["counted", count, total] => Self::Counted(count.parse()?, total.parse()?),
             ["batches", count, size] => Self::Batches(count.parse()?, size.parse()?),
             ["paced", rate] => Self::Paced(rate.parse()?),
             ["reads", count] => Self::Reads(count.parse()?),
@@ -95,10 +98,12 @@ impl Load {
         let start = Instant::now();
         let (count, bytes, batch) = match self {
             Self::Proposals(count, bytes) => (count, bytes, 1),
+            Self::Counted(count, _) => (count, COMMAND_BYTES, 1),
             Self::Batches(count, size) => (count, COMMAND_BYTES, size),
             Self::Reads(count) => (count, 0, 1),
             Self::Paced(rate) => return propose_paced(node, rate, span).await,
         };
+        let each = if let Self::Counted(count, total) = self { total / count } else { 1 };
         let needs_checkpoints = Rc::new(Cell::new(checkpoints > 0));
         spawn_local({
             let (node, needs_checkpoints) = (Rc::clone(node), Rc::clone(&needs_checkpoints));
@@ -109,15 +114,15 @@ impl Load {
         });
         let mut clients = JoinSet::new();
         for number in 0..count {
-            let (node, command) = (Rc::clone(node), payload(number as u64, bytes));
+            let (node, command) = (Rc::clone(node), text(number as u64, bytes));
             let needs_checkpoints = Rc::clone(&needs_checkpoints);
             clients.spawn_local(async move {
                 let (mut samples, mut sent) = (Vec::new(), Instant::now());
-                while samples.is_empty() || sent < start + span || needs_checkpoints.get() {
+                while samples.len() < each || sent < start + span || needs_checkpoints.get() {
                     match self {
                         Self::Reads(_) => node.read().await?,
                         Self::Batches(..) => node.propose_all(vec![command.clone(); batch]).await?,
-                        Self::Proposals(..) | Self::Paced(_) => {
+                        Self::Proposals(..) | Self::Counted(..) | Self::Paced(_) => {
                             node.propose(command.clone()).await?;
                         }
                     }
@@ -138,11 +143,17 @@ impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Proposals(count, bytes) => write!(f, "proposals {count} {bytes}"),
+            Self::Counted(count, total) => write!(f, "counted {count} {total}"),
             Self::Batches(count, size) => write!(f, "batches {count} {size}"),
             Self::Paced(rate) => write!(f, "paced {rate}"),
             Self::Reads(count) => write!(f, "reads {count}"),
         }
     }
+}
+
+/// Returns a command that is also a string.
+fn text(seed: u64, bytes: usize) -> Vec<u8> {
+    payload(seed, bytes).into_iter().map(|byte| byte & 0x7f).collect()
 }
 
 /// Opens a node and serves the benchmark's commands until they end.
@@ -185,7 +196,7 @@ pub async fn wait_for_checkpoints(count: u32, newest: impl Fn() -> u64) {
 }
 
 async fn propose_paced<N: Node>(node: &Rc<N>, rate: f64, span: Duration) -> Result<Figures> {
-    let (start, command) = (Instant::now(), payload(0, COMMAND_BYTES));
+    let (start, command) = (Instant::now(), text(0, COMMAND_BYTES));
     let (timer, mut arrivals) = mpsc::channel(ARRIVALS_QUEUED_MAX);
     // Tokio's timers have a resolution of 1 ms, which is more than some of the latencies.
     thread::spawn(move || {
