@@ -164,7 +164,9 @@ pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let node = Rc::new(runtime.block_on(open)?);
     let run = |load: &[&str], span: Duration, checkpoints: u32| -> Result<Vec<f64>> {
-        let (load, limit) = (Load::parse(load)?, span + TIMEOUT * (1 + checkpoints));
+        let load = Load::parse(load)?;
+        let waits = if let Load::Counted(..) = load { 10 } else { 1 + checkpoints };
+        let limit = span + TIMEOUT * waits;
         let run = async { timeout(limit, load.run(&node, span, checkpoints)).await };
         let figures = LocalSet::new()
             .block_on(&runtime, run)
