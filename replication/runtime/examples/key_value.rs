@@ -10,8 +10,7 @@
 use std::{collections::BTreeMap, env, error::Error, io::stdout, path::Path};
 
 use replicated_log::{
-    App, CallError, Change, ChangeError, Context, Options, Replicated, create_cluster, create_node,
-    member,
+    App, CallError, Change, Context, Options, Replicated, create_cluster, create_node, member,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -73,11 +72,7 @@ async fn respond(node: &Replicated<Store>, line: &str) -> String {
         words if let Some(write) = parse(words) => node.call(&write).await,
         ["status"] => return format!("ok {:?} {:?}", node.status(), node.metrics()),
         ["add", id, address] if let Ok(id) = id.parse() => {
-            return match node.change(Change::Add(member(id, address))).await {
-                Ok(()) => "ok added".to_owned(),
-                Err(ChangeError::OutcomeUnknown) => "unknown".to_owned(),
-                Err(error) => format!("retry {error}"),
-            };
+            node.change(Change::Add(member(id, address))).await.map(|()| None)
         }
         _ => return "error expected get, put, cas, once, status, add or backup".to_owned(),
     };

@@ -19,6 +19,8 @@ mod machine;
 mod replicated;
 mod request;
 mod sessions;
+#[cfg(feature = "tokio")]
+mod shape;
 mod undo;
 
 use std::{

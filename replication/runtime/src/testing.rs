@@ -287,7 +287,13 @@ impl<O: PartialEq + fmt::Debug> Observed<O> {
 }
 
 impl Mistake {
-    pub(crate) const fn new(text: String) -> Self {
+    /// Blames the command that is being applied.
+    pub(crate) const fn of_current(text: String) -> Self {
+        Self { command: Some(0), text }
+    }
+
+    /// Blames a command that only the text names.
+    pub(crate) const fn of_earlier(text: String) -> Self {
         Self { command: None, text }
     }
 }

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use replicated_log::{App, CallError, Cause, Context, ErrorKind, Replicated};
+use replicated_log::{App, CallError, Cause, CommandId, Context, ErrorKind, Replicated};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -89,10 +89,14 @@ async fn a_debug_build_stops_at_a_clock_a_random_number_or_a_skipped_field_and_n
 }
 
 #[tokio::test]
-async fn a_release_build_notices_one_differing_reply_without_further_calls() {
+async fn a_release_build_notices_one_differing_reply_or_small_state_without_further_calls() {
+    tokio::join!(stops_after(Mistake::RandomReply), stops_after(Mistake::RandomState));
+}
+
+async fn stops_after(mistake: Mistake) {
     let (_directory, directories, _) = cluster(3);
     let nodes = open_all::<Sloppy<false>>(&directories).await;
-    drop(nodes[0].call(&Mistake::RandomReply).await);
+    drop(nodes[0].call(&mistake).await);
     let stopped = async {
         tokio::select! { it = nodes[0].stopped() => it, it = nodes[1].stopped() => it, it = nodes[2].stopped() => it }
     };
@@ -150,6 +154,13 @@ async fn a_panic_names_its_command_and_a_backup_leaves_that_out() {
         Some(id)
     );
     let backup = directory.path().join("backup");
+    let earlier = CommandId { index: id.index - 1, position: 0 };
+    assert_eq!(
+        Node::backup_directory_without(&directories[0], &[earlier, id], Vec::new())
+            .unwrap_err()
+            .command(),
+        Some(id)
+    );
     Node::backup_directory_without(&directories[0], &[id], File::create(&backup).unwrap()).unwrap();
     let restored =
         Node::restore(&backup, directory.path().join("restored"), &[(1, &nodes[0].1)]).unwrap();
@@ -182,12 +193,15 @@ fn a_context_never_steps_back_and_has_new_random_numbers_for_each_command() {
     local.machine.pass(3, Marker::Level(1));
     let (later, version, second) = local.call(&()).unwrap();
     assert_eq!((later, version), (time, 3));
+    assert_eq!(local.machine.times().checkpoint_due_us, Some((1 << 50) + 600_000_000));
+    local.machine.pass(4, Marker::Checkpoint);
+    assert_eq!(local.machine.times().checkpoint_due_us, None);
     // Old logs are replayed with these numbers.
     assert_eq!(
         [first, second],
         [
-            [3_205_358_572_878_973_652, 4_099_232_108_358_806_058],
-            [7_072_473_307_990_959_077, 1_307_076_983_555_971_138]
+            [15_073_190_889_732_367_650, 15_684_105_057_079_645_912],
+            [10_946_092_172_900_945_110, 12_690_357_510_461_619_187]
         ]
     );
 }

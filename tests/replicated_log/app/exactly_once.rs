@@ -2,7 +2,7 @@
 
 use std::{assert_matches, collections::BTreeSet, time::Duration};
 
-use replicated_log::{CallError, Cause, Replicated};
+use replicated_log::{CallError, Cause, Change, NodeId, Replicated, create_node};
 use tokio::{task::JoinSet, time::timeout};
 
 use super::{
@@ -113,6 +113,36 @@ async fn without_a_quorum_an_error_says_whether_the_call_may_have_been_applied()
     let nodes = open_all::<Queue>(&directories).await;
     assert_eq!(nodes[1].call_once("b", &add("b")).await, Ok(2));
     assert_eq!(nodes[0].read(|it| it.added).await, Ok(2));
+}
+
+#[tokio::test]
+async fn a_replacement_evicts_no_running_node_and_leaves_two_voters() {
+    let (_directory, directories, addresses) = cluster(3);
+    let mut nodes = open_all::<Queue>(&directories).await;
+    let first = nodes[0].clone();
+    first.call(&add("a")).await.unwrap();
+    let refuses = async |node, reason| {
+        let change =
+            first.with_timeout(Duration::ZERO).change(Change::Replace(NodeId(node), None)).await;
+        assert_contains(&change.unwrap_err(), &["not applied", reason]);
+    };
+    refuses(1, "stop it first").await;
+    refuses(4, "`Change::Add`").await;
+
+    first.wait_for(|it| it.members.iter().all(|it| it.store.is_some())).await.unwrap();
+    nodes[2].close().await;
+    first.wait_for(|it| it.members[2].lag.is_none()).await.unwrap();
+    first.change(Change::Replace(NodeId(3), None)).await.unwrap();
+    first.wait_for(|it| it.learners == [NodeId(3)]).await.unwrap();
+    nodes[1].close().await;
+    first.wait_for(|it| it.members[1].lag.is_none()).await.unwrap();
+    refuses(2, "start node 3").await;
+
+    std::fs::remove_dir_all(&directories[2]).unwrap();
+    create_node(directories[2].parent().unwrap(), 3, &addresses[2].1).unwrap();
+    nodes.extend(open_all(&directories[1..]).await);
+    first.wait_for(|it| it.voters.len() == 3).await.unwrap();
+    assert_eq!(nodes[4].call(&add("b")).await, Ok(2));
 }
 
 #[test]

@@ -46,7 +46,10 @@ async fn a_version_that_inserts_a_variant_and_a_field_is_rolled_out_node_by_node
         assert_eq!((node.version(), node.status().checkpoint_failure), (2, None));
     }
     first.close().await;
-    assert!(try_open::<v1::Queue>(&directories[0]).await.is_err());
+    assert_contains(
+        &try_open::<v1::Queue>(&directories[0]).await.unwrap_err(),
+        &["has `VERSION` 1"],
+    );
 }
 
 #[tokio::test]
@@ -152,4 +155,14 @@ async fn a_program_that_replays_old_commands_differently_does_not_open() {
     }
     fs::remove_file(&record).unwrap();
     try_open::<Sloppy<true>>(data).await.unwrap().call(&Mistake::None).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_program_with_a_new_command_needs_a_new_version() {
+    let (_directory, directories, _) = cluster(1);
+    let node = try_open::<lossy::Queue>(&directories[0]).await.unwrap();
+    node.call(&lossy::Command::Add("a".into())).await.unwrap();
+    node.close().await;
+    let error = try_open::<v2::Queue>(&directories[0]).await.unwrap_err();
+    assert_contains(&error, &["new command or field `Cancel`", "raise `VERSION`"]);
 }

@@ -3,7 +3,7 @@
 //! Each command runs a second time, on a copy that was loaded from the state's encoding. A clock of whole seconds would
 //! pass that, so one command of each kind also runs a third time, once a later entry shows that a second has passed.
 
-use std::any;
+use std::{any, sync::Once};
 
 use super::{
     App, Data, Stamp,
@@ -46,6 +46,10 @@ impl<A: App> DoubleCheck<A> {
         match encoding::encode(state, STATE_BYTES_MAX) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(EncodeError::TooLarge) => {
+                static WARNING: Once = Once::new();
+                WARNING.call_once(|| {
+                    tracing::warn!("commands are not checked while the state is larger than 16 KiB")
+                });
                 self.pause = PAUSE_COMMANDS;
                 Ok(None)
             }

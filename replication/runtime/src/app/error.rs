@@ -44,7 +44,7 @@ pub enum Cause {
         "the reply is larger than {VALUE_BYTES_MAX} bytes: return less, and fetch the data with `read`"
     )]
     ReplyTooLarge,
-    /// The command, its reply or its key cannot be used, for this reason.
+    /// The command, its reply, its key or a change of the cluster is refused, for this reason.
     #[error("{0}")]
     Invalid(String),
     /// The key of a `call_once` is remembered with another command.

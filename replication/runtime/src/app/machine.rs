@@ -25,8 +25,12 @@ use crate::{
 };
 
 const MAGIC: &[u8; 8] = b"RLAPP\0\0\x01";
-/// The interval at which sessions and keys expire.
-const EXPIRY_INTERVAL_US: u64 = 1_000_000;
+/// The interval at which sessions and keys expire, and a small state enters the running hash. Old logs are replayed with
+/// this and the next limit, so neither can change.
+const TICK_US: u64 = 1_000_000;
+const HASHED_STATE_BYTES_MAX: usize = 64 << 10;
+/// Only a checkpoint compares a larger state, so one follows a call within this time.
+const CHECKPOINT_WITHIN_US: u64 = 600_000_000;
 
 /// The result of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -50,9 +54,15 @@ struct Head {
     is_bound: bool,
     version: u16,
     time_us: u64,
-    /// A running hash of the initial state and all results, which also seeds the random numbers.
+    /// A running hash of all results and of some states, which also seeds the random numbers.
     hash: u64,
     sessions: Sessions,
+}
+
+impl Head {
+    const fn add_to_hash(&mut self, digest: u64) {
+        self.hash = mix(self.hash.wrapping_add(1)) ^ digest;
+    }
 }
 
 /// The [`StateMachine`] that runs an [`App`].
@@ -61,6 +71,8 @@ pub struct Machine<A: App> {
     keys: Keys,
     core: Core<A>,
     identity: Identity<'static>,
+    /// The time of the first call since the last checkpoint.
+    first_call_us: Option<u64>,
 }
 
 /// The part that applies a new command.
@@ -81,6 +93,16 @@ impl<A: App> Machine<A> {
         self.head.version
     }
 
+    /// Returns the name that serde has for the state's type.
+    pub const fn name(&self) -> &'static str {
+        self.identity.name
+    }
+
+    /// Returns the checksum of the application's state, unless its encoding fails or is larger.
+    pub(super) fn checksum(&self, bytes_max: usize) -> Option<u32> {
+        encoding::encode(self.state(), bytes_max).ok().map(|bytes| crc32fast::hash(&bytes))
+    }
+
     /// Loads the bytes of a checkpoint.
     ///
     /// # Errors
@@ -96,7 +118,13 @@ impl<A: App> Machine<A> {
         let (name, head, keys, state) = parts.ok_or_else(foreign::<A>)?;
         check_name::<A>(name, identity)?;
         let state: A = encoding::decode_exact(state, &mut Vec::new())?;
-        Ok(Self { head, keys, core: Core::new(Undoable::new(state)), identity })
+        Ok(Self {
+            head,
+            keys,
+            core: Core::new(Undoable::new(state)),
+            identity,
+            first_call_us: None,
+        })
     }
 
     /// Checks the first request of a log.
@@ -105,22 +133,29 @@ impl<A: App> Machine<A> {
         check_name::<A>(identity.name, self.identity)?;
         (identity.initial == self.identity.initial).ok_or_else(|| {
             format!(
-                "the cluster began with another `Default` of `{}`, from which its log is replayed. Keep that value in \
-                 every run and version, let a new field be an `Option` that is `None`, and make other changes with a command",
+                "the cluster began with another `Default` of `{}`, from which its log is replayed. A new field must be an \
+                 `Option` that is `None`; `#[serde(default)]` is not enough. Use no clock in `Default`, and make other \
+                 changes with a command",
                 any::type_name::<A>()
             )
         })
     }
 
     fn advance_time(&mut self, time_us: u64) {
-        let is_due = time_us / EXPIRY_INTERVAL_US > self.head.time_us / EXPIRY_INTERVAL_US;
+        let is_due = time_us / TICK_US > self.head.time_us / TICK_US;
         self.head.time_us = self.head.time_us.max(time_us);
         if is_due {
             self.head.sessions.expire(time_us);
             self.keys.expire(time_us);
+            if let Some(checksum) = self.checksum(HASHED_STATE_BYTES_MAX) {
+                self.head.add_to_hash(checksum.into());
+            }
         }
         if A::DOUBLE_CHECK {
-            require(self.core.check.repeat_due(self.head.time_us));
+            self.core
+                .check
+                .repeat_due(self.head.time_us)
+                .unwrap_or_else(|text| stop(Mistake::of_earlier(text)));
         }
     }
 
@@ -165,9 +200,12 @@ impl<A: App> Machine<A> {
                     Stored::Reply(bytes) => crc32fast::hash(bytes).into(),
                     Stored::Refused(refusal) => u64::MAX - *refusal as u64,
                 };
-                *hash = mix(hash.wrapping_add(1)) ^ digest;
                 let stored = place.insert(stored);
-                Ok(reply.map_or_else(|| Outcome::Stored(stored.clone()), Outcome::Applied))
+                let outcome =
+                    reply.map_or_else(|| Outcome::Stored(stored.clone()), Outcome::Applied);
+                self.head.add_to_hash(digest);
+                self.first_call_us.get_or_insert(stamp.time_us);
+                Ok(outcome)
             }
         }
     }
@@ -192,7 +230,7 @@ impl<A: App> Core<A> {
             Ok(Some(reply)) => return Ok((Stored::Reply(reply.into()), None)),
             Err(refusal) => return Ok((Stored::Refused(refusal), None)),
         }
-        let command: A::Command = encoding::decode_exact(bytes, &mut self.scratch)?;
+        let command: A::Command = decode_command::<A>(bytes, &mut self.scratch)?;
         let checked = require(self.check.begin(self.state.get())).map(|it| (it, command.clone()));
         let reply = self.state.apply(command, stamp);
         if let Err(error) = encoding::encode_into(&mut self.scratch, &reply, VALUE_BYTES_MAX) {
@@ -215,7 +253,17 @@ impl<A: App> Core<A> {
 
 /// Stops the node with a mistake that the double check has found.
 fn require<T>(checked: Result<T, String>) -> T {
-    checked.unwrap_or_else(|text| panic::resume_unwind(Box::new(Mistake::new(text))))
+    checked.unwrap_or_else(|text| stop(Mistake::of_current(text)))
+}
+
+fn stop(mistake: Mistake) -> ! {
+    panic::resume_unwind(Box::new(mistake))
+}
+
+fn decode_command<A: App>(bytes: &[u8], scratch: &mut Vec<u8>) -> Result<A::Command, String> {
+    encoding::decode_exact(bytes, scratch).map_err(|problem| {
+        format!("{problem}. If a newer program has sent the command, its `since` is too low: upgrade this node")
+    })
 }
 
 fn foreign<A>() -> String {
@@ -254,7 +302,10 @@ impl<A: App> StateMachine for Machine<A> {
         match marker {
             Marker::NoOp => {}
             Marker::Level(level) => self.head.version = self.head.version.max(version_at(level)),
-            Marker::Checkpoint => self.core.state.rebase(),
+            Marker::Checkpoint => {
+                self.core.state.rebase();
+                self.first_call_us = None;
+            }
         }
     }
 
@@ -265,7 +316,7 @@ impl<A: App> StateMachine for Machine<A> {
             if !std::mem::replace(&mut is_bound, true) {
                 self.check_first(request)
             } else if let Request::Call { .. } = request {
-                encoding::decode_exact::<A::Command>(command, &mut scratch).map(drop)
+                decode_command::<A>(command, &mut scratch).map(drop)
             } else {
                 Ok(())
             }
@@ -310,7 +361,9 @@ impl<A: App> StateMachine for Machine<A> {
     }
 
     fn times(&self) -> Times {
-        Times { log_time_us: self.head.time_us, ..Times::default() }
+        let checkpoint_due_us =
+            self.first_call_us.map(|it| it.saturating_add(CHECKPOINT_WITHIN_US));
+        Times { log_time_us: self.head.time_us, checkpoint_due_us, ..Times::default() }
     }
 
     fn describe(command: &[u8]) -> String {
@@ -327,14 +380,20 @@ impl<A: App> Default for Machine<A> {
         let state = A::default();
         let identity = Identity::of(&state);
         let head = Head { hash: identity.initial.into(), ..Head::default() };
-        Self { head, keys: Keys::default(), core: Core::new(Undoable::new(state)), identity }
+        Self {
+            head,
+            keys: Keys::default(),
+            core: Core::new(Undoable::new(state)),
+            identity,
+            first_call_us: None,
+        }
     }
 }
 
 impl<A: App> Clone for Machine<A> {
     fn clone(&self) -> Self {
         let core = Core::new(self.core.state.clone());
-        Self { head: self.head.clone(), keys: self.keys.clone(), core, identity: self.identity }
+        Self { head: self.head.clone(), keys: self.keys.clone(), core, ..*self }
     }
 }
 

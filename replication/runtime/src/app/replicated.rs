@@ -21,7 +21,7 @@ use tokio::{
 
 use super::{App, Call, CallError, Caller, Cause, Limits, Machine, Next, level_of, version_at};
 use crate::{
-    Consistency, Error, LEVEL_MIN, Options, Pace, ReplicatedLog, Stopped,
+    Consistency, Error, ErrorKind, LEVEL_MIN, Options, Pace, ReplicatedLog, Stopped,
     replicated_log::{RETRY_PAUSE, deadline, has_time_to_retry},
 };
 
@@ -75,12 +75,16 @@ impl<A: App> Replicated<A> {
         let directory = options.directory.clone();
         let checked = spawn_blocking(move || last_result::check::<A>(&directory)).await;
         checked.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
-        let log = Arc::new(ReplicatedLog::open(options.clone(), Machine::default()).await?);
+        let log = Arc::new(
+            ReplicatedLog::open(options.clone(), Machine::default())
+                .await
+                .map_err(with_version::<A>)?,
+        );
         // The replay can fail after the node has started.
         if log.is_stopped()
             && let Stopped::Failed(error) = log.stopped().await
         {
-            return Err(error);
+            return Err(with_version::<A>(error));
         }
         let current = Current { log, caller: Caller::new::<A>(Limits::default()), reopenings: 0 };
         let node = Arc::new(Node { current: Mutex::new(current), version: 0.into() });
@@ -163,7 +167,7 @@ impl<A: App> Replicated<A> {
     pub async fn stopped(&self) -> Result<(), Error> {
         let mut ended = self.owner.ended.clone();
         let ended = ended.wait_for(Option::is_some).await;
-        ended.ok().and_then(|ended| ended.clone()).unwrap_or(Ok(()))
+        ended.ok().and_then(|ended| ended.clone()).unwrap_or(Ok(())).map_err(with_version::<A>)
     }
 
     async fn run(&self, call: Call) -> Result<A::Reply, CallError> {
@@ -264,6 +268,18 @@ impl<A: App> Node<A> {
         }
         self.version.load(Ordering::Relaxed)
     }
+}
+
+/// The log's errors name feature levels, which an application knows as versions.
+fn with_version<A: App>(error: Error) -> Error {
+    if error.kind() != ErrorKind::TooOld {
+        return error;
+    }
+    error.with_note(&format!(
+        "This program has `VERSION` {}, which is feature level {}",
+        A::VERSION,
+        level_of(A::VERSION)
+    ))
 }
 
 impl<A: App> Drop for Running<'_, A> {

@@ -112,7 +112,8 @@ fn panicked<S: StateMachine>(
 ) -> StateError {
     // A check has failed, perhaps for an earlier command. Unlike a panic's message, its text holds no user's data.
     if let Some(mistake) = panic.downcast_ref::<Mistake>() {
-        return StateError::Panicked { index, position: None, kind: mistake.to_string() };
+        let position = mistake.command.and(Some(position));
+        return StateError::Panicked { index, position, kind: mistake.to_string() };
     }
     // The bug may be in a decoder that `describe` also uses.
     let kind = catch_panic(|| S::describe(command))

@@ -102,6 +102,11 @@ impl Error {
         Self { kind, text: text.into(), command: None, cause: Arc::default() }
     }
 
+    /// Adds a sentence to the text.
+    pub(crate) fn with_note(self, note: &str) -> Self {
+        Self { text: format!("{}. {note}", self.text), ..self }
+    }
+
     pub(crate) fn invalid(text: impl Into<String>) -> Self {
         Self::new(ErrorKind::Invalid, text)
     }

@@ -214,7 +214,8 @@ fn outage(
     let text = match core.leader {
         _ if is_stopped => "this node has stopped",
         None if core.is_joining => {
-            "this node waits to be admitted: its directory must come from the running cluster's `authority.toml`"
+            "this node waits to be admitted: on a member, call `change` with `Change::Add`, or with `Change::Replace` for a \
+             lost disk. Its directory must come from the running cluster's `authority.toml`"
         }
         None if is_new && core.config.voters.len() > 1 => {
             "the cluster starts once all its founders run: their directories must come from one call of \

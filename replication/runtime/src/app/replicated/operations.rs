@@ -1,18 +1,23 @@
 //! The status, the members and the backups of a replicated [`App`].
 
 use std::{
-    io::Write,
+    io::{self, Write},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use election::NodeId;
-use replication::Change;
+use replication::{Change, ProposeError};
+use tokio::time::timeout;
 
-use super::{App, CallError, Machine, Replicated, version_at};
+use super::{App, CallError, Cause, Machine, Replicated, version_at};
 use crate::{
     BackupInfo, ChangeError, CommandId, Error, Metrics, Status, backup_directory_without,
     restore_cluster,
 };
+
+/// The time in which the status shows that a node has stopped.
+const STATUS_LAG_MAX: Duration = Duration::from_secs(3);
 
 impl<A: App> Replicated<A> {
     /// Returns the leader, the members and the failures that the cluster would survive, as far as this node knows.
@@ -50,20 +55,26 @@ impl<A: App> Replicated<A> {
         Metrics { reopenings: current.reopenings, ..current.log.metrics() }
     }
 
-    /// Adds, removes or replaces a member, or changes a setting.
+    /// Adds, removes or replaces a member, or changes a setting. See [`ReplicatedLog::change`](crate::ReplicatedLog::change).
     ///
     /// # Errors
-    /// See [`ReplicatedLog::change`](crate::ReplicatedLog::change).
-    pub async fn change(&self, change: Change) -> Result<(), ChangeError> {
-        self.log().change(change, self.timeout).await.map(drop)
+    /// The change is not allowed, or was not confirmed in time. `Replace` is refused for a node that runs with its admitted
+    /// disk, and for one of the last two voters while another member has not caught up.
+    pub async fn change(&self, change: Change) -> Result<(), CallError> {
+        if let Change::Replace(node, _) = change {
+            let is_safe = self.wait_for(|status| obstacle_to_replacing(status, node).is_none());
+            drop(timeout(self.timeout.min(STATUS_LAG_MAX), is_safe).await);
+            obstacle_to_replacing(&self.status(), node).map_or(Ok(()), |it| Err(refused(it)))?;
+        }
+        self.log().change(change, self.timeout).await.map(drop).map_err(of_change)
     }
 
-    /// Stores the new address of a member.
+    /// Stores the new address of a member. See [`ReplicatedLog::set_address`](crate::ReplicatedLog::set_address).
     ///
     /// # Errors
-    /// See [`ReplicatedLog::set_address`](crate::ReplicatedLog::set_address).
-    pub async fn set_address(&self, node: NodeId, address: &str) -> Result<(), ChangeError> {
-        self.log().set_address(node, address, self.timeout).await.map(drop)
+    /// The address is invalid or taken, or the change was not confirmed in time.
+    pub async fn set_address(&self, node: NodeId, address: &str) -> Result<(), CallError> {
+        self.log().set_address(node, address, self.timeout).await.map(drop).map_err(of_change)
     }
 
     /// Keeps the cluster at its version during an upgrade, so that the nodes can go back, or releases it.
@@ -78,8 +89,8 @@ impl<A: App> Replicated<A> {
     ///
     /// # Errors
     /// See [`ReplicatedLog::continue_alone`](crate::ReplicatedLog::continue_alone).
-    pub async fn continue_alone(&self) -> Result<bool, ChangeError> {
-        self.log().continue_alone().await
+    pub async fn continue_alone(&self) -> Result<bool, CallError> {
+        self.log().continue_alone().await.map_err(of_change)
     }
 
     /// Asks the leader for a checkpoint now. Checkpoints are automatic, so this is mainly for tests.
@@ -109,13 +120,37 @@ impl<A: App> Replicated<A> {
     /// Writes a backup of a stopped node without some commands, to recover from a panic in [`App::apply`]. It blocks.
     ///
     /// # Errors
-    /// See [`backup_directory_without`].
+    /// A skipped command does not panic. See also [`backup_directory_without`].
     pub fn backup_directory_without(
         directory: impl AsRef<Path>,
         skipped: &[CommandId],
-        writer: impl Write,
+        mut writer: impl Write,
     ) -> Result<BackupInfo, Error> {
-        backup_directory_without(directory, Machine::<A>::default(), skipped, writer)
+        let (directory, mut sorted) = (directory.as_ref(), skipped.to_vec());
+        sorted.sort_unstable();
+        sorted.dedup();
+        for (count, id) in sorted.iter().enumerate() {
+            match backup_directory_without(
+                directory,
+                Machine::<A>::default(),
+                &sorted[..count],
+                &mut io::sink() as &mut dyn Write,
+            ) {
+                Err(error) if error.command() == Some(*id) => {}
+                Err(error) => return Err(error),
+                Ok(_) => {
+                    return Err(Error::invalid(format!(
+                        "{id} is no command that panics in this program, so it is not left out: call `backup_directory`"
+                    )));
+                }
+            }
+        }
+        backup_directory_without(
+            directory,
+            Machine::<A>::default(),
+            skipped,
+            &mut writer as &mut dyn Write,
+        )
     }
 
     /// Like [`create_cluster`](crate::create_cluster), but the new cluster begins with the state in the file `backup`.
@@ -128,5 +163,39 @@ impl<A: App> Replicated<A> {
         nodes: &[(u64, &str)],
     ) -> Result<Vec<PathBuf>, Error> {
         restore_cluster::<Machine<A>>(backup, directory, nodes)
+    }
+}
+
+fn obstacle_to_replacing(status: &Status, node: NodeId) -> Option<String> {
+    let Some(member) = status.members.iter().find(|it| it.node == node) else {
+        return Some(format!("node {node} is not a member: admit it with `Change::Add`"));
+    };
+    let waiting = status.learners.iter().find(|it| **it != node);
+    if member.lag.is_some() {
+        Some(format!(
+            "node {node} runs with the disk that was admitted for it. If you want another disk, stop it first"
+        ))
+    } else if let Some(other) =
+        waiting.filter(|_| status.voters.len() == 2 && status.voters.contains(&node))
+    {
+        Some(format!("that would leave one voter: start node {other}, and wait until it votes"))
+    } else {
+        None
+    }
+}
+
+const fn refused(reason: String) -> CallError {
+    CallError::NotApplied(Cause::Invalid(reason))
+}
+
+fn of_change(error: ChangeError) -> CallError {
+    match error {
+        ChangeError::OutcomeUnknown => CallError::Unknown(Cause::Timeout(
+            "the status shows whether the change is in effect".to_owned(),
+        )),
+        ChangeError::Refused(ProposeError::Stopped) => {
+            CallError::Stopped("it takes no changes".to_owned())
+        }
+        ChangeError::Refused(_) | ChangeError::NoAnswer(_) => refused(error.to_string()),
     }
 }

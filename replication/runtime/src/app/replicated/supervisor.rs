@@ -18,8 +18,6 @@ use crate::{App, Error, Options, Pace, ReplicatedLog, Stopped, app::Machine, err
 const TICK: Duration = Duration::from_secs(1);
 /// The time that a leader has to hand over when it is closed.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Of a larger state, a tick records only the replies.
-const TICK_STATE_BYTES_MAX: usize = 256 << 10;
 
 /// The result of a node, once it has stopped and does not open again.
 pub(super) type Ended = watch::Receiver<Option<Result<(), Error>>>;
@@ -57,7 +55,7 @@ async fn supervise<A: App>(
             },
             () = run_timers(node, &log, directory) => {}
             is_graceful = &mut closed => {
-                if is_graceful && let Some(last) = LastResult::of(&log, usize::MAX).await {
+                if is_graceful && let Some(last) = LastResult::of(&log, true).await {
                     last.write(directory);
                 }
                 return result_of(log.leave(LEAVE_TIMEOUT).await, directory);
@@ -97,7 +95,7 @@ async fn run_timers<A: App>(node: &Node<A>, log: &Log<A>, directory: &Path) {
     loop {
         sleep(TICK).await;
         if log.status().applied > recorded
-            && let Some(last) = LastResult::of(log, TICK_STATE_BYTES_MAX).await
+            && let Some(last) = LastResult::of(log, false).await
         {
             last.write(directory);
             recorded = last.index;
