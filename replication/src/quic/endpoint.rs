@@ -44,9 +44,12 @@ const LANE_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 pub(super) const BATCH_BYTES_MAX: usize = 65_507;
 /// The number of datagrams that quinn sends in one batch. It is not configurable, so a test checks it.
 pub(super) const BATCH_DATAGRAMS_MAX: usize = 10;
-/// The upper limit for MTU discovery. Fewer datagrams are cheaper, so it uses as much of a jumbo frame as a batch
-/// allows. Peers learn it in the handshake, so it also limits those of earlier releases.
-pub(super) const DATAGRAM_BYTES_MAX: u16 = 6_550;
+/// The largest batch that Linux passes to a device in one piece: the default `gso_max_size` of 64 KiB, less room for
+/// all headers, including those of a tunnel. It splits a larger batch in software, which also prevents GRO on loopback.
+const OFFLOADED_BYTES_MAX: usize = 64 * 1024 - 256;
+/// The upper limit for MTU discovery. Fewer datagrams are cheaper, so it uses as much of a jumbo frame as an offloaded
+/// batch allows. Peers learn it in the handshake, so it also limits those of earlier releases.
+pub(super) const DATAGRAM_BYTES_MAX: u16 = 6_500;
 /// The initial congestion window: a few of the largest datagrams. A close is also subject to it, and is lost if the
 /// window is full.
 pub(super) const FIRST_WINDOW_BYTES: u64 = 4 * DATAGRAM_BYTES_MAX as u64;
@@ -68,7 +71,8 @@ const RECEIVE_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// The total buffer for the first packets of incoming connections.
 const INCOMING_BYTES_MAX: u64 = 1024 * 1024;
 
-const _: () = assert!(DATAGRAM_BYTES_MAX as usize * BATCH_DATAGRAMS_MAX <= BATCH_BYTES_MAX);
+const _: () = assert!(DATAGRAM_BYTES_MAX as usize * BATCH_DATAGRAMS_MAX <= OFFLOADED_BYTES_MAX);
+const _: () = assert!(OFFLOADED_BYTES_MAX <= BATCH_BYTES_MAX);
 const _: () = assert!(KEEP_ALIVE_INTERVAL_MS * 3 < IDLE_TIMEOUT_MS as u64);
 const _: () = assert!(LANE_WINDOW_BYTES * STREAMS_MAX < CONNECTION_WINDOW_BYTES);
 
