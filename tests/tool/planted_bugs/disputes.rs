@@ -92,4 +92,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
         ),
         changes: &[(RUNTIME, "let yields = «outvoted == Outvoted::Now»", "false")],
     },
+    Mutant {
+        trap: None,
+        name: "outvoted-node-reads",
+        removed: "refusing reads on an outvoted node",
+        caught: Library(
+            "an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_corrected",
+        ),
+        changes: &[(RUNTIME, "if «self.inner.core.borrow().is_outvoted» {", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "outvoted-node-responds",
+        removed: "dropping the pending outcomes of an outvoted node",
+        caught: Library("an_outcome_that_is_pending_when_its_node_is_outvoted_is_unknown"),
+        changes: &[(RUNTIME, "if «self.view.is_outvoted» { applier.drop_proposers", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "only-samples-compared",
+        removed: "comparing the hash at the applied index of each report",
+        caught: Library("a_node_whose_hash_differs_after_one_command_stops_within_two_seconds"),
+        changes: &[(
+            RUNTIME,
+            "[report.hash_sample, «(report.applied, report.hash)»]",
+            "report.hash_sample",
+        )],
+    },
 ];
