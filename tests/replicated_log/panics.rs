@@ -63,10 +63,9 @@ impl StateMachine for Text {
 }
 
 async fn failure(log: &Log) -> Error {
-    match timeout(PATIENCE, log.stopped()).await.unwrap() {
-        Stopped::Failed(error) => error,
-        stopped => panic!("{stopped:?}"),
-    }
+    let stopped = timeout(PATIENCE, log.stopped()).await.unwrap();
+    let Stopped::Failed(error) = stopped else { panic!("{stopped:?}") };
+    error
 }
 
 fn backup(directory: &Path, skipped: &[CommandId]) -> Result<(), Error> {

@@ -80,11 +80,9 @@ impl<S: StateMachine> ReplicatedLog<S> {
                 return Ok(commit.0);
             }
             if is_stopped || !has_time_to_retry(deadline) || !is_transient(&error) {
-                return Err(match error {
-                    _ if may_have_committed => ChangeError::OutcomeUnknown,
-                    _ if is_stopped => ChangeError::Refused(ProposeError::Stopped),
-                    error => error,
-                });
+                let error =
+                    if is_stopped { ChangeError::Refused(ProposeError::Stopped) } else { error };
+                return Err(if may_have_committed { ChangeError::OutcomeUnknown } else { error });
             }
             tokio::select! {
                 _ = status.changed() => {}
