@@ -52,7 +52,7 @@ impl<const CHECKS: bool> App for Sloppy<CHECKS> {
             Mistake::RandomReply => return RANDOM.fetch_add(1, Ordering::Relaxed),
             Mistake::RandomState => self.noise = RANDOM.fetch_add(1, Ordering::Relaxed),
             Mistake::ClockOfSeconds => {
-                self.noise = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs()
+                self.noise = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
             }
             Mistake::SkippedField => self.forgotten += 1,
             Mistake::ChangedRule => self.noise = CHECKS.into(),

@@ -96,12 +96,12 @@ async fn without_a_quorum_an_error_says_whether_the_call_may_have_been_applied()
     let second = try_open::<Queue>(&directories[1]).await.unwrap();
     first.call(&add("a")).await.unwrap();
     let mut call = Box::pin(async { first.call_once("b", &add("b")).await });
-    // One poll sends the command. The node stops before the caller has seen a response.
-    std::future::poll_fn(|context| std::task::Poll::Ready(drop(call.as_mut().poll(context)))).await;
+    // This sends the command. The nodes usually stop before it has a response.
+    let early = timeout(Duration::ZERO, &mut call).await;
     drop(second);
     first.close().await;
     assert_matches!(
-        call.await,
+        if let Ok(result) = early { result } else { call.await },
         Ok(2) | Err(CallError::Unknown(Cause::Stopped(_)) | CallError::Stopped(_))
     );
     assert_matches!(first.call(&add("c")).await, Err(CallError::Stopped(_)));

@@ -48,7 +48,9 @@ impl<A: App> DoubleCheck<A> {
             Err(EncodeError::TooLarge) => {
                 static WARNING: Once = Once::new();
                 WARNING.call_once(|| {
-                    tracing::warn!("commands are not checked while the state is larger than 16 KiB")
+                    tracing::warn!(
+                        "commands are not checked while the state is larger than 16 KiB"
+                    );
                 });
                 self.pause = PAUSE_COMMANDS;
                 Ok(None)

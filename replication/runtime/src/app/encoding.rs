@@ -18,6 +18,9 @@ use self::serializer::Encoder;
 /// The bytes by which an encoding may exceed its limit for a moment, before a field that is `None` is taken back.
 const FIELD_NAME_BYTES_MAX: usize = 1_024;
 
+/// A buffer of this size holds most commands without growing.
+const USUAL_BYTES: usize = 512;
+
 /// The reason why a value has no encoding.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EncodeError {
@@ -45,7 +48,7 @@ pub(super) fn encode_into(
 }
 
 pub(super) fn encode(value: &impl Serialize, bytes_max: usize) -> Result<Vec<u8>, EncodeError> {
-    let mut out = Vec::new();
+    let mut out = Vec::with_capacity(USUAL_BYTES);
     encode_into(&mut out, value, bytes_max).map(|()| out)
 }
 

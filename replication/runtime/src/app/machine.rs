@@ -311,17 +311,19 @@ impl<A: App> StateMachine for Machine<A> {
 
     fn check_commands(&self, commands: &mut dyn Iterator<Item = Bytes>) -> Result<(), Unsupported> {
         let (mut is_bound, mut scratch) = (self.head.is_bound, Vec::new());
-        let check = |bytes: Bytes| {
-            let (request, command) = Request::decode(&bytes).ok_or_else(foreign::<A>)?;
-            if !std::mem::replace(&mut is_bound, true) {
-                self.check_first(request)
-            } else if let Request::Call { .. } = request {
-                decode_command::<A>(command, &mut scratch).map(drop)
-            } else {
-                Ok(())
-            }
-        };
-        commands.map(check).collect::<Result<(), _>>().map_err(Unsupported)
+        for bytes in commands {
+            let checked = match Request::decode(&bytes) {
+                None => Err(foreign::<A>()),
+                Some((request, _)) if !is_bound => self.check_first(request),
+                Some((Request::Call { .. }, command)) => {
+                    decode_command::<A>(command, &mut scratch).map(drop)
+                }
+                Some(_) => Ok(()),
+            };
+            checked.map_err(Unsupported)?;
+            is_bound = true;
+        }
+        Ok(())
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {

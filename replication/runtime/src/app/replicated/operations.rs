@@ -170,18 +170,14 @@ fn obstacle_to_replacing(status: &Status, node: NodeId) -> Option<String> {
     let Some(member) = status.members.iter().find(|it| it.node == node) else {
         return Some(format!("node {node} is not a member: admit it with `Change::Add`"));
     };
-    let waiting = status.learners.iter().find(|it| **it != node);
     if member.lag.is_some() {
-        Some(format!(
+        return Some(format!(
             "node {node} runs with the disk that was admitted for it. If you want another disk, stop it first"
-        ))
-    } else if let Some(other) =
-        waiting.filter(|_| status.voters.len() == 2 && status.voters.contains(&node))
-    {
-        Some(format!("that would leave one voter: start node {other}, and wait until it votes"))
-    } else {
-        None
+        ));
     }
+    let is_one_of_two = status.voters.len() == 2 && status.voters.contains(&node);
+    let waiting = status.learners.iter().find(|it| is_one_of_two && **it != node)?;
+    Some(format!("that would leave one voter: start node {waiting}, and wait until it votes"))
 }
 
 const fn refused(reason: String) -> CallError {
