@@ -103,6 +103,14 @@ impl<A: App> Machine<A> {
         encoding::encode(self.state(), bytes_max).ok().map(|bytes| crc32fast::hash(&bytes))
     }
 
+    /// Returns the bytes of a checkpoint.
+    ///
+    /// # Errors
+    /// The state has no encoding.
+    pub fn to_bytes(&self) -> Result<Vec<u8>, LogError> {
+        Sink::collect(self).map(Vec::from)
+    }
+
     /// Loads the bytes of a checkpoint.
     ///
     /// # Errors
