@@ -30,6 +30,7 @@ pub mod linearizability;
 mod liveness;
 mod membership;
 mod memory;
+mod mesh;
 mod message_check;
 mod minimize;
 mod network;

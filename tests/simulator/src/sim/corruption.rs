@@ -16,6 +16,7 @@ use super::{
     fencing::Survival,
     invariants::{Checked, violated},
     node::Node,
+    rng::Rng,
 };
 
 /// Maximum number of sectors corrupted at once.
@@ -179,52 +180,63 @@ impl World {
         garbles
     }
 
-    /// Corrupts one sector of every checkpoint, if there are any.
+    /// Returns whether the node has a checkpoint.
     fn damage_checkpoints(&mut self, node: NodeId) -> bool {
-        let disk = self.nodes[&node].disk.clone();
-        let mut sectors = used_sectors(&disk, |name| name.starts_with("checkpoint-"));
-        sectors.reverse();
-        sectors.dedup_by(|one, other| one.0 == other.0);
-        for (name, sector) in &sectors {
+        let sectors = damage_checkpoints(&self.nodes[&node].disk);
+        for sector in &sectors {
             self.trace_event("damage", node, 0, *sector);
-            disk.zero_sector(name, *sector);
         }
         !sectors.is_empty()
     }
 
-    /// Corrupts one sector of the log or archive, if there is one.
+    /// Returns whether the node has a used sector.
     fn damage_sector(&mut self, node: NodeId) -> bool {
-        let disk = self.nodes[&node].disk.clone();
-        let is_log = |name: &str| name.starts_with("seg-");
-        let is_history = |name: &str| {
-            ["checkpoint-", "history-", "list-"].iter().any(|what| name.starts_with(what))
-        };
-        let has_history = disk.names().iter().any(|name| is_history(name));
-        let hits_archive = has_history && self.rng.chance(ARCHIVE_PER_MILLE);
-        let used =
-            used_sectors(&disk, |name| if hits_archive { is_history(name) } else { is_log(name) });
-        if used.is_empty() {
-            return false;
-        }
-        let position = self.rng.slot(used.len());
-        let (name, sector) = used[position].clone();
-        self.trace_event("damage", node, position as u64, sector);
-        let is_tail = !hits_archive && position + TAIL_SECTORS >= used.len();
-        match self.rng.below(if is_tail { 1 } else { 5 }) {
-            0 => {
-                let at = sector * SECTOR_BYTES as u64 + self.rng.below(SECTOR_BYTES as u64);
-                disk.corrupt(&name, at, 1 << self.rng.below(8));
-            }
-            1 => disk.zero_sector(&name, sector),
-            2 => disk.revert_sector(&name, sector),
-            3 => {
-                let (other, to) = self.rng.pick(&used).clone();
-                disk.misdirect_write((&name, sector), (&other, to));
-            }
-            _ => disk.make_sector_unreadable(&name, sector),
-        }
-        true
+        let hit = damage_sector(&self.nodes[&node].disk, &mut self.rng);
+        hit.inspect(|&(position, sector)| self.trace_event("damage", node, position, sector))
+            .is_some()
     }
+}
+
+/// Corrupts one sector of every checkpoint, and returns their numbers.
+pub(super) fn damage_checkpoints(disk: &SimDisk) -> Vec<u64> {
+    let mut sectors = used_sectors(disk, |name| name.starts_with("checkpoint-"));
+    sectors.reverse();
+    sectors.dedup_by(|one, other| one.0 == other.0);
+    for (name, sector) in &sectors {
+        disk.zero_sector(name, *sector);
+    }
+    sectors.into_iter().map(|(_, sector)| sector).collect()
+}
+
+/// Corrupts one sector of the log or archive, if there is one. Returns its position among the used ones, and its number.
+pub(super) fn damage_sector(disk: &SimDisk, rng: &mut Rng) -> Option<(u64, u64)> {
+    let is_log = |name: &str| name.starts_with("seg-");
+    let is_history =
+        |name: &str| ["checkpoint-", "history-", "list-"].iter().any(|what| name.starts_with(what));
+    let has_history = disk.names().iter().any(|name| is_history(name));
+    let hits_archive = has_history && rng.chance(ARCHIVE_PER_MILLE);
+    let used =
+        used_sectors(disk, |name| if hits_archive { is_history(name) } else { is_log(name) });
+    if used.is_empty() {
+        return None;
+    }
+    let position = rng.slot(used.len());
+    let (name, sector) = used[position].clone();
+    let is_tail = !hits_archive && position + TAIL_SECTORS >= used.len();
+    match rng.below(if is_tail { 1 } else { 5 }) {
+        0 => {
+            let at = sector * SECTOR_BYTES as u64 + rng.below(SECTOR_BYTES as u64);
+            disk.corrupt(&name, at, 1 << rng.below(8));
+        }
+        1 => disk.zero_sector(&name, sector),
+        2 => disk.revert_sector(&name, sector),
+        3 => {
+            let (other, to) = rng.pick(&used).clone();
+            disk.misdirect_write((&name, sector), (&other, to));
+        }
+        _ => disk.make_sector_unreadable(&name, sector),
+    }
+    Some((position as u64, sector))
 }
 
 /// Returns the non-empty sectors of the files whose names match `is_wanted`.

@@ -32,9 +32,9 @@ mod state;
 use std::collections::BTreeMap;
 
 use chat::limits::NEWEST_LEVEL;
-use election::{Micros, NodeId};
+use election::{Micros, NodeId, VoterId};
 use replicated_log::node::PeerEvent;
-use replication::{ClusterConfig, LinkEvent, Settings, Watermarks, codec};
+use replication::{ClusterConfig, Settings, Watermarks};
 
 pub(super) use self::sharing::{SHARING_EVERY, run_sharing};
 use self::{
@@ -49,7 +49,8 @@ use super::{
     disk::SimDisk,
     fault_mix::NetworkConditions,
     invariants::{Checked, Violation, violated},
-    network::{Admission, NetEvent, Network, Packet},
+    mesh::Mesh,
+    network::{NetEvent, Network},
     node::{Setup, genesis},
     panics,
     rng::Rng,
@@ -261,10 +262,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         Ok(())
     }
 
-    fn ids(&self) -> Vec<NodeId> {
-        self.machines.keys().copied().collect()
-    }
-
     fn machine(&mut self, node: NodeId) -> &mut Machine<IS_ON_DISK> {
         self.machines.get_mut(&node).expect("machines are never removed")
     }
@@ -308,47 +305,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
 
     fn partition(&mut self, node: NodeId, blocks: bool) {
         self.trace_event("partition", node, u64::from(blocks), 0);
-        let peers = self.ids().into_iter().filter(|peer| *peer != node);
-        for (from, to) in peers.flat_map(|peer| [(node, peer), (peer, node)]) {
-            if blocks {
-                self.network.block(from, to, &mut self.queue);
-            } else {
-                self.network.unblock(from, to, &mut self.queue);
-            }
-        }
-    }
-
-    fn network_event(&mut self, event: NetEvent) -> Checked {
-        match event {
-            NetEvent::Dial(pair) => {
-                let is_up = pair.nodes().iter().all(|node| self.machines[node].process.is_some());
-                self.network.dial(pair, is_up, &mut self.queue);
-                Ok(())
-            }
-            NetEvent::Up { at, peer, epoch } => self.link_up(at, peer, epoch),
-            NetEvent::Lost { at, peer, epoch, .. } if self.network.learn_lost(at, peer, epoch) => {
-                self.on_peer(at, PeerEvent::Link(peer, LinkEvent::Lost))
-            }
-            NetEvent::Lost { .. } => Ok(()),
-            NetEvent::Idle { pair, epoch } => {
-                self.network.idle(pair, epoch, &mut self.queue);
-                Ok(())
-            }
-            NetEvent::Arrive(packet) => self.arrive(packet),
-        }
-    }
-
-    fn arrive(&mut self, packet: Packet) -> Checked {
-        let (from, to) = (packet.from, packet.to.node);
-        match self.network.admit(&packet) {
-            Admission::Drop => return Ok(()),
-            Admission::UpFirst(epoch) => self.link_up(to, from.node, epoch)?,
-            Admission::Deliver => {}
-        }
-        let Ok(packet) = codec::decode(packet.bytes) else {
-            return violated(format!("{from} sent an unreadable message"));
-        };
-        self.on_peer(to, PeerEvent::Packet(from, packet))
+        self.isolate(node, blocks);
     }
 
     fn check_forks_are_known(&mut self) -> Checked {
@@ -389,5 +346,25 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             }
         }
         unnoticed
+    }
+}
+
+impl<const IS_ON_DISK: bool> Mesh for ForkWorld<IS_ON_DISK> {
+    type Event = Event;
+
+    fn network(&mut self) -> (&mut Network, &mut Queue<Event>) {
+        (&mut self.network, &mut self.queue)
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        self.machines.keys().copied().collect()
+    }
+
+    fn identity(&self, node: NodeId) -> Option<VoterId> {
+        self.machines[&node].process.as_ref().map(|process| process.runtime.me)
+    }
+
+    fn on_peer(&mut self, node: NodeId, event: PeerEvent) -> Checked {
+        self.with_runtime(node, |runtime, now| runtime.on_peer(now, event))
     }
 }

@@ -27,6 +27,7 @@ use super::{
 use crate::sim::{
     invariants::{Checked, Violation, violated},
     memory::Shortage,
+    mesh::Mesh as _,
     rng::Rng,
 };
 

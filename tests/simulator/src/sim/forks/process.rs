@@ -10,9 +10,9 @@ use replicated_log::{
     archiver::Work,
     boot::Disk,
     error::{CoreError, StartError},
-    node::{PeerEvent, Request},
+    node::Request,
 };
-use replication::{Effect, FenceMethod, Halt, Input, LinkEvent, Role, codec};
+use replication::{Effect, FenceMethod, Halt, Input, Role, codec};
 use tokio::sync::oneshot;
 use wal::{Entry, Op, Store};
 
@@ -22,6 +22,7 @@ use super::{
 use crate::sim::{
     clock::Clocks,
     invariants::{Checked, Violation, violated},
+    mesh::Mesh as _,
     network::Route,
     runtime::{Delays, Moment, Output, Runtime, Timer},
 };
@@ -183,21 +184,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         self.machine(node).last_tips = process.tips;
         self.network.node_down(node, &mut self.queue);
         true
-    }
-
-    pub(super) fn link_up(&mut self, node: NodeId, peer: NodeId, epoch: u64) -> Checked {
-        let ends = [node, peer]
-            .map(|end| self.machines[&end].process.as_ref().map(|process| process.runtime.me));
-        match ends {
-            [Some(_), Some(voter)] if self.network.learn_up(node, peer, epoch) => {
-                self.on_peer(node, PeerEvent::Link(peer, LinkEvent::Up(voter)))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    pub(super) fn on_peer(&mut self, node: NodeId, event: PeerEvent) -> Checked {
-        self.with_runtime(node, |runtime, now| runtime.on_peer(now, event))
     }
 
     /// Gives a node an input, if it is running.

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use super::{CALM_US, DataDir, ForkWorld, STORM_US, histories::Tip};
 use crate::sim::{
     invariants::{Checked, violated},
+    mesh::Mesh as _,
     rng::Rng,
 };
 

@@ -13,7 +13,9 @@ use replication::{Change, Lane};
 use tokio::sync::oneshot;
 
 use super::{Event, ForkWorld, STORM_US};
-use crate::sim::{Options, Report, disk::SimDisk, invariants::Checked, runtime::RESERVE_BYTES};
+use crate::sim::{
+    Options, Report, disk::SimDisk, invariants::Checked, mesh::Mesh as _, runtime::RESERVE_BYTES,
+};
 
 /// One seed in this many also runs with sharing.
 pub(in crate::sim) const SHARING_EVERY: u64 = 2;
