@@ -51,6 +51,9 @@ pub(crate) struct Args {
     /// Run only an upgrade to a version whose commands share entries
     #[arg(long)]
     sharing: bool,
+    /// Run only the calls of an `App` and its upgrade, which otherwise one seed in 4 has
+    #[arg(long)]
+    app: bool,
     /// Run only the scenario of the leader's duties, which otherwise one seed in 16 has
     #[arg(long)]
     duties: bool,
@@ -75,6 +78,7 @@ pub(crate) fn main(args: Args) -> ExitCode {
         survival: args.survival,
         without: args.without.into_iter().collect(),
         storm_ms: args.storm_ms,
+        only_app: args.app,
         only_duties: args.duties,
         only_clocks: args.clocks,
         only_wan: args.wan,

@@ -6,6 +6,7 @@
 
 pub mod disk;
 
+mod app;
 mod archive_checks;
 mod clock;
 mod corruption;
@@ -91,6 +92,8 @@ pub struct Options {
     pub only_duties: bool,
     /// Run only the scenario of wrong clocks, for every seed.
     pub only_clocks: bool,
+    /// Run only the scenario of an `App`, for every seed.
+    pub only_app: bool,
     /// Print every event.
     pub print_events: bool,
 }
@@ -121,7 +124,7 @@ pub struct Report {
 }
 
 /// Runs one seed: first the main scenario, then those of forks, wrong states and slow links, and for some seeds those of duties,
-/// wrong clocks, a database and shared entries. All but the first are skipped if an option overrides any of the seed's parameters.
+/// wrong clocks, a database, shared entries and an `App`. All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_forks {
@@ -145,6 +148,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_clocks {
         return wrong_clocks::run(seed, options);
     }
+    if options.only_app {
+        return app::run(seed, options);
+    }
     let mut report = event_loop::run(seed, options);
     if report.violation.is_some() || !report.flags.is_empty() {
         return report;
@@ -157,9 +163,15 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.hash = report.hash.rotate_left(1) ^ other.hash;
         report.counters.extend(other.counters);
     }
-    let rarer = [duties::run, wrong_clocks::run, forks::run::<true>, forks::run_sharing]
+    let rarer = [duties::run, wrong_clocks::run, forks::run::<true>, forks::run_sharing, app::run]
         .into_iter()
-        .zip([duties::EVERY, wrong_clocks::EVERY, forks::DATABASE_EVERY, forks::SHARING_EVERY]);
+        .zip([
+            duties::EVERY,
+            wrong_clocks::EVERY,
+            forks::DATABASE_EVERY,
+            forks::SHARING_EVERY,
+            app::EVERY,
+        ]);
     for (scenario, _) in rarer.filter(|(_, every)| seed.is_multiple_of(*every)) {
         let mut other = scenario(seed, options);
         if other.violation.is_some() {

@@ -2,7 +2,7 @@
 //!
 //! A process dials only the nodes that it lists. Any other node that connects is a guest: its link causes no events,
 //! and its service requests are dropped. The scenarios of forks and slow links need no table, because their members
-//! never change.
+//! never change, and that of an `App` does without one.
 
 use std::collections::BTreeSet;
 
