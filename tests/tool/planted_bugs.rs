@@ -9,6 +9,7 @@
 //! - with no mutant enabled, the first seeds and all tests must pass.
 
 mod advice;
+mod app;
 mod consensus;
 mod database;
 mod disputes;
@@ -108,6 +109,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(states::MUTANTS)
         .chain(database::MUTANTS)
         .chain(sharing::MUTANTS)
+        .chain(app::MUTANTS)
         .chain(disputes::MUTANTS)
         .chain(duties::MUTANTS)
         .chain(regressions::MUTANTS)
@@ -175,6 +177,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Duties(seeds) => simulator.only("--duties").run_mutant(mutant.name, seeds)?,
             By::Clocks(seeds) => simulator.only("--clocks").run_mutant(mutant.name, seeds)?,
             By::Sharing(seeds) => simulator.only("--sharing").run_mutant(mutant.name, seeds)?,
+            By::App(seeds) => simulator.only("--app").run_mutant(mutant.name, seeds)?,
             By::Database(seeds) => simulator.only("--database").run_mutant(mutant.name, seeds)?,
             By::Disputes(seeds) => simulator.only("--disputes").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),

@@ -35,6 +35,7 @@ impl Mutant {
             | By::Database(_)
             | By::Disputes(_)
             | By::Sharing(_)
+            | By::App(_)
             | By::Bursts(_)
             | By::Scenario(_)
             | By::Obedient(..)
@@ -90,6 +91,8 @@ pub(super) enum By {
     Disputes(u64),
     /// The same for `cargo sim --sharing`.
     Sharing(u64),
+    /// The same for `cargo sim --app`.
+    App(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
