@@ -7,6 +7,7 @@
 
 #[cfg(feature = "node-parsers")]
 mod address_list;
+mod app;
 mod archive_files;
 mod checkpoint;
 #[cfg(feature = "node-parsers")]
@@ -84,6 +85,8 @@ pub const TARGETS: &[Target] = &[
     wal_ops::TARGET,
     parsers::WIRE,
     shared_entry::TARGET,
+    app::REQUESTS,
+    app::CHECKPOINT,
     parsers::COMMAND,
     checkpoint::TARGET,
     parsers::CLUSTER_CONFIG,
