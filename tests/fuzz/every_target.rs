@@ -3,6 +3,7 @@
 
 #[cfg(feature = "node-parsers")]
 mod conversion;
+#[cfg(feature = "node-parsers")]
 mod mentions;
 
 use std::{fs, path::Path, thread};
