@@ -103,6 +103,9 @@ pub fn connect_error_hint(reason: &str) -> Option<&'static str> {
 /// Prefix of a node's message for an outage that lasts until an operator starts another node.
 const OUTAGE: &str = "chat is down: ";
 
+/// Part of that message if the cluster needs a disk that is lost.
+const DISK_LOST: &str = "no leader can be elected without it";
+
 /// Part of a node's message for a feature that waits until an operator releases the feature level.
 const LEVEL_HELD: &str = "the feature level is held";
 
@@ -119,7 +122,7 @@ pub(crate) fn hint(detail: &str) -> &'static str {
         None if detail.contains(LEVEL_HELD) || detail.contains("not every node runs a version") => {
             "finish the upgrade; `chatctl cluster status` shows what it waits for"
         }
-        None if detail.contains("`node recover") => "an operator has to recover the cluster",
+        None if detail.contains(DISK_LOST) => "an operator has to recover the cluster",
         None if detail.contains(OUTAGE) => {
             "once that is done, chat resumes automatically and you can retry"
         }
@@ -254,6 +257,9 @@ mod tests {
         }
         assert!(hint(ConnectError::UntrustedIssuer.description()).contains("--ca"));
         assert!(hint("https://a:1: the leader's disk has no room for writes").contains("space"));
+        let lost =
+            "chat is down: the disk of node 2 is lost, and no leader can be elected without it";
+        assert!(hint(lost).contains("recover"));
         assert_eq!(ConnectError::from_reason(&describe_tls(TlsError::DecryptError)), None);
     }
 

@@ -237,7 +237,7 @@ fn rejected_change(reason: ProposeError) -> ServiceError {
             ServiceError::unavailable("busy", "too many commands are waiting to be committed")
         }
         ProposeError::NoSpace => {
-            // chatctl 0.2.0 chooses its hint by the words "disk has no room".
+            // chatctl chooses its hint by the words "the leader's disk".
             ServiceError::unavailable("disk_full", "the leader's disk has no room for writes")
         }
         ProposeError::NoSuccessor => ServiceError::unavailable(
