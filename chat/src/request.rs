@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use self::packed_result::PackedResult;
 use crate::{
     apply::Entry,
-    command::Action,
     id::{AccountId, ConversationId},
     limits::{LEVEL_2, REQUEST_AHEAD_US_MAX, REQUEST_REMEMBERED_US, REQUESTS_MAX},
     outcome::CommandResponse,
@@ -328,18 +327,6 @@ impl State {
     #[must_use]
     pub fn remembers(&self, account: AccountId, request: RequestId) -> bool {
         self.accounts.get(account).is_some_and(|account| account.requests.remembers(request))
-    }
-
-    /// Whether this request is remembered, and was for this action.
-    #[must_use]
-    pub fn remembers_action(
-        &self,
-        account: AccountId,
-        request: RequestId,
-        action: &Action,
-    ) -> bool {
-        let outcome = self.accounts.get(account).and_then(|it| it.requests.outcome_of(request));
-        outcome.is_some_and(|it| it.body_hash == action.hash())
     }
 
     /// The remembered outcome of a request, for a node that cannot rebuild the command to retry it.

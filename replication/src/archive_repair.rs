@@ -10,26 +10,8 @@ use crate::{TransferRequest, TransferResponse};
 /// Lost entries at most this far apart are requested together.
 const GAP_MAX: u64 = 64;
 
-/// Repairs a corrupt part of the archive. `fetch` sends a request to another node and returns its
-/// [response](TransferRequest::accepts_response). Returns the number of chunks or entries repaired. Entries that
-/// the other node lacks are skipped: they were erased, or are lost there too. Repaired entries stay in memory until
-/// a compaction.
-///
-/// # Errors
-/// If the disk cannot be written.
-pub fn repair_archive(
-    archive: &Archive,
-    part: RottenPart,
-    mut fetch: impl FnMut(TransferRequest) -> Option<TransferResponse>,
-) -> Result<usize, wal::Error> {
-    let mut repair = ArchiveRepair::new(part);
-    while let Some(response) = repair.next_request().and_then(&mut fetch) {
-        repair.take(archive, response)?;
-    }
-    Ok(repair.repaired())
-}
-
-/// [`repair_archive`] in steps, for a caller that cannot block until a response arrives.
+/// The repair of a corrupt part of the archive, one request to another node at a time. Entries that the other node
+/// lacks are skipped: they were erased, or are lost there too. Repaired entries stay in memory until a compaction.
 #[derive(Debug)]
 pub struct ArchiveRepair {
     next: Option<TransferRequest>,

@@ -55,7 +55,7 @@ mod status;
 mod steady_clock;
 mod watermarks;
 
-pub use archive_repair::{ArchiveRepair, repair_archive, repair_ranges};
+pub use archive_repair::{ArchiveRepair, repair_ranges};
 pub use batch::{BatchInput, CommittedBatch};
 pub use boot::{Boot, Limits, Timing};
 pub use checkpoint::{CheckpointHeader, read_chunks};

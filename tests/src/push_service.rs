@@ -106,12 +106,6 @@ impl PushService {
         self.shared().pushes.iter().filter(|push| push.device == device).cloned().collect()
     }
 
-    /// The requests for all devices so far.
-    #[must_use]
-    pub fn all_pushes(&self) -> Vec<Push> {
-        self.shared().pushes.clone()
-    }
-
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }

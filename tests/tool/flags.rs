@@ -9,22 +9,19 @@ pub(crate) struct Seed {
     /// The seed, or the first of several
     #[arg(long, value_name = "S")]
     pub(crate) seed: Option<u64>,
-    /// An older spelling of --seed
-    #[arg(long, hide = true, conflicts_with = "seed")]
-    from: Option<u64>,
 }
 
 impl Seed {
     /// For deterministic tools, which start at 0 by default.
     pub(crate) fn or_zero(self) -> u64 {
-        self.seed.or(self.from).unwrap_or(0)
+        self.seed.unwrap_or(0)
     }
 
     /// For the tools that run real nodes, which take a fresh seed by default.
     #[cfg(feature = "processes")]
     pub(crate) fn or_fresh(self) -> u64 {
         let now = || std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        self.seed.or(self.from).unwrap_or_else(now)
+        self.seed.unwrap_or_else(now)
     }
 }
 

@@ -58,8 +58,7 @@ pub(super) async fn patiently<T>(mut attempt: impl AsyncFnMut() -> Result<T, Str
 
 impl Site {
     pub(super) async fn found(options: Options, clock: PathBuf, rng: Rng) -> Self {
-        // An older node does not know that key. It gets it with its upgrade.
-        let sections = format!("{STORAGE}\n{}", if options.old.is_some() { "" } else { TIMING });
+        let sections = format!("{STORAGE}\n{TIMING}");
         let cluster =
             Cluster::start_with(options.old.unwrap_or(options.programs), 3, &sections).await;
         Self::new(options, cluster, clock, rng).await
