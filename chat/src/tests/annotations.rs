@@ -12,7 +12,7 @@ use crate::{
     tests::{
         access_kit::{assert_round_trip, raise},
         checkpoint::{read, written},
-        kit::{World, check_file, create, join, send, target},
+        kit::{World, check_bytes, create, join, send, target},
         team::change,
     },
 };
@@ -423,10 +423,6 @@ fn level_5_sections_are_frozen() {
         world.act(actor, action).outcome.unwrap();
     }
     let bytes = written(&world.state);
-    let lines = bytes.chunks(40).map(|line| {
-        let hex = line.iter().map(|byte| format!("{byte:02x}"));
-        hex.chain(vec![String::from("\n")]).collect::<String>()
-    });
-    check_file("checkpoint_annotations.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_annotations.txt", &bytes);
     assert_eq!(read(&bytes, 1_000), Ok(world.state));
 }

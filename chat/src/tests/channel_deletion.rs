@@ -14,7 +14,7 @@ use crate::{
         },
         checkpoint::written,
         files::upload_file,
-        kit::{World, check_file, create, send, target},
+        kit::{World, check_bytes, create, send, target},
         team::{
             change, create_private, invite, is_default, open_reset, register_by, remove_member,
         },
@@ -213,11 +213,6 @@ fn the_checkpoint_format_of_level_7_is_frozen() {
     ] {
         must(&mut world, actor, action);
     }
-    let hex =
-        |line: &[u8]| line.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n";
-    check_file(
-        "checkpoint_access.txt",
-        &written(&world.state).chunks(40).map(hex).collect::<String>(),
-    );
+    check_bytes("checkpoint_access.txt", &written(&world.state));
     assert_round_trip(&world.state);
 }

@@ -9,7 +9,7 @@ use crate::{
     checkpoint::section::Section,
     conversations::Kind,
     messages::store::CHUNK_MESSAGES,
-    tests::kit::{World, check_file, create, join, target},
+    tests::kit::{World, check_bytes, create, join, target},
 };
 
 pub(super) fn written(state: &State) -> Vec<u8> {
@@ -74,13 +74,7 @@ fn populated_world(messages: u64) -> World {
 fn version_1_is_frozen() {
     let state = populated_world(CHUNK_MESSAGES + 2).state;
     let bytes = written(&state);
-    let lines = bytes.chunks(40).map(|line| {
-        line.iter()
-            .map(|byte| format!("{byte:02x}"))
-            .chain([String::from("\n")])
-            .collect::<String>()
-    });
-    check_file("checkpoint_v1.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_v1.txt", &bytes);
     assert_eq!(read(&bytes, 1_000), Ok(state));
 }
 

@@ -411,8 +411,7 @@ fn version_1_is_frozen() {
     for (name, command) in samples() {
         let bytes = command.encode();
         assert_eq!(Command::decode(&bytes), Ok(command), "{name}");
-        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        golden += &format!("{name} {hex}\n");
+        golden += &format!("{name} {}\n", hex::encode(bytes));
     }
     check_file("commands_v1.txt", &golden);
 }

@@ -14,7 +14,7 @@ use crate::{
     tests::{
         access_kit::assert_round_trip,
         checkpoint::{read, written},
-        kit::{World, check_file, create, join, send, target},
+        kit::{World, check_bytes, create, join, send, target},
     },
 };
 
@@ -403,11 +403,7 @@ fn sections_of_files_are_frozen() {
     world.state.files.remove(expired);
     world.state.files.limits.file_bytes = 1 << 20;
     let bytes = written(&world.state);
-    let lines = bytes.chunks(40).map(|line| {
-        let hex = line.iter().map(|byte| format!("{byte:02x}"));
-        hex.chain(vec![String::from("\n")]).collect::<String>()
-    });
-    check_file("checkpoint_files.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_files.txt", &bytes);
     assert_eq!(read(&bytes, 1_000).as_ref(), Ok(&world.state));
     // A state without files reports them as expired.
     let small = world.state.without_files();

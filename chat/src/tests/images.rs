@@ -9,7 +9,7 @@ use crate::{
     tests::{
         checkpoint::{read, written},
         files::{add, attach, begin, upload_file},
-        kit::{World, check_file, create, join},
+        kit::{World, check_bytes, create, join},
         team::team,
     },
 };
@@ -194,11 +194,7 @@ fn avatar_and_emoji_sections_are_frozen() {
     world.act("alice", set_avatar(Some(mine))).outcome.unwrap();
     world.act("bob", set_emoji("ship", ship)).outcome.unwrap();
     let bytes = written(&world.state);
-    let lines = bytes.chunks(40).map(|line| {
-        let hex = line.iter().map(|byte| format!("{byte:02x}"));
-        hex.chain(vec![String::from("\n")]).collect::<String>()
-    });
-    check_file("checkpoint_images.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_images.txt", &bytes);
     assert_eq!(read(&bytes, 1_000).as_ref(), Ok(&world.state));
     let small = world.state.without_files();
     assert_eq!(small.live().count(), 2);

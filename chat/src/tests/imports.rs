@@ -25,7 +25,7 @@ use crate::{
         api_tokens::{create_token, issue, with_token},
         checkpoint::{load, written},
         files::upload_file,
-        kit::{START_US, World, check_file},
+        kit::{START_US, World, check_bytes},
         second_factor::{enroll, set},
         team::{set_role, team},
     },
@@ -399,11 +399,7 @@ fn level_13_sections_are_frozen() {
     let used = SECTIONS.iter().filter(|section| (section.items)(&state).next().is_some());
     assert!(used.map(|section| section.tag).filter(|tag| *tag >= 52).eq(52..=57));
     let bytes = written(&state);
-    let lines = bytes.chunks(40).map(|line| {
-        let hex = line.iter().map(|byte| format!("{byte:02x}"));
-        hex.chain([String::from("\n")]).collect::<String>()
-    });
-    check_file("checkpoint_imports.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_imports.txt", &bytes);
     assert_round_trips(&state);
 }
 

@@ -186,3 +186,8 @@ pub(super) fn check_file(name: &str, actual: &str) {
         "{name} differs; set HOLDFAST_REWRITE=1 to update it to:\n{actual}"
     );
 }
+
+/// Like [`check_file`], for bytes in hexadecimal lines.
+pub(super) fn check_bytes(name: &str, bytes: &[u8]) {
+    check_file(name, &String::from_iter(bytes.chunks(40).map(|line| hex::encode(line) + "\n")));
+}

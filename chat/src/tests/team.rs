@@ -16,7 +16,7 @@ use crate::{
         checkpoint::{read, written},
         files::upload_file,
         images::{remove_emoji, set_emoji},
-        kit::{OWNER_TOKEN, PHC, World, check_file, create, join, send, target},
+        kit::{OWNER_TOKEN, PHC, World, check_bytes, create, join, send, target},
         profiles::keep,
     },
     user_groups::UserGroupAction,
@@ -580,13 +580,7 @@ fn version_2_is_frozen() {
         );
     }
     let bytes = written(&world.state);
-    let lines = bytes.chunks(40).map(|line| {
-        line.iter()
-            .map(|byte| format!("{byte:02x}"))
-            .chain([String::from("\n")])
-            .collect::<String>()
-    });
-    check_file("checkpoint_v2.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_v2.txt", &bytes);
     assert_eq!(read(&bytes, 1_000), Ok(world.state));
     assert_eq!(format!("{}", InviteId(7)), "7");
 }

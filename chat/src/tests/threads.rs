@@ -12,7 +12,7 @@ use crate::{
             open_group, raise, restore,
         },
         checkpoint::written,
-        kit::{World, check_file, create, join, seq, target},
+        kit::{World, check_bytes, create, join, seq, target},
         team::{change, remove_member, suspend},
         team_setup::{login_on, rename},
     },
@@ -211,10 +211,6 @@ fn level_9_sections_are_frozen() {
     let request = world.request();
     login_on(&mut world, request, "chatctl").unwrap();
     let bytes = written(&world.state);
-    let lines = bytes.chunks(40).map(|line| {
-        let hex = line.iter().map(|byte| format!("{byte:02x}"));
-        hex.chain([String::from("\n")]).collect::<String>()
-    });
-    check_file("checkpoint_follows.txt", &lines.collect::<String>());
+    check_bytes("checkpoint_follows.txt", &bytes);
     assert_round_trip(&world.state);
 }

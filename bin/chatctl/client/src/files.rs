@@ -321,16 +321,9 @@ fn offset(response: &Response) -> Result<u64, ClientError> {
 /// Extracts the name from `attachment; filename*=UTF-8''a%20b`.
 fn file_name(disposition: &str) -> Option<String> {
     let (_, encoded) = disposition.split_once("filename*=UTF-8''")?;
-    let encoded = encoded.split(';').next()?.as_bytes();
-    let (mut bytes, mut at) = (Vec::new(), 0);
-    while let Some(&byte) = encoded.get(at) {
-        let digits = encoded.get(at + 1..at + 3).filter(|_| byte == b'%');
-        let value = digits.and_then(|digits| std::str::from_utf8(digits).ok());
-        let value = value.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(value.unwrap_or(byte));
-        at += if value.is_some() { 3 } else { 1 };
-    }
-    String::from_utf8(bytes).ok()
+    Some(
+        percent_encoding::percent_decode_str(encoded.split(';').next()?).decode_utf8().ok()?.into(),
+    )
 }
 
 #[cfg(test)]

@@ -346,10 +346,9 @@ mod tests {
     /// The format of version 1 is frozen: these bytes must stay readable and be written the same.
     #[test]
     fn golden_bytes_of_version_1() {
-        let hex: String = sample(2).encode().iter().map(|byte| format!("{byte:02x}")).collect();
         let golden = include_str!("../testdata/genesis-v1.hex");
         let golden: String = golden.split_whitespace().collect();
-        assert_eq!(hex, golden);
+        assert_eq!(hex::encode(sample(2).encode()), golden);
     }
 
     #[test]

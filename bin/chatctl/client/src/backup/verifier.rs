@@ -182,9 +182,7 @@ mod tests {
     /// A backup as a node writes it.
     fn golden() -> Vec<u8> {
         let hex = include_str!("../../../../node/engine/testdata/backup-v1.hex");
-        let digits: Vec<u8> = hex.split_whitespace().flat_map(str::bytes).collect();
-        let byte = |pair: &[u8]| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
-        digits.chunks(2).map(byte).collect()
+        hex::decode(String::from_iter(hex.split_whitespace())).unwrap()
     }
 
     fn verify(bytes: &[u8], chunk_bytes: usize) -> Result<BackupSummary, String> {

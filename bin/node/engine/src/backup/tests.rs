@@ -79,10 +79,9 @@ fn a_newer_version_is_not_reported_as_corruption() {
 /// The format of version 1 is frozen: these bytes must stay readable and be written the same.
 #[test]
 fn golden_bytes_of_version_1() {
-    let hex: String = sample().iter().map(|byte| format!("{byte:02x}")).collect();
     let golden = include_str!("../../testdata/backup-v1.hex");
     let golden: String = golden.split_whitespace().collect();
-    assert_eq!(hex, golden);
+    assert_eq!(hex::encode(sample()), golden);
     let (state, indexes) = read(&sample()).unwrap();
     assert_eq!((&state[..], &indexes[..]), (&b"the state"[..], &[4, 9][..]));
 }

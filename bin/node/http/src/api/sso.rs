@@ -161,11 +161,7 @@ async fn approve(
 
 /// Parses a SHA-256 in hexadecimal.
 pub(crate) fn parse_hash(text: &str) -> Result<TokenHash, ApiError> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let (pairs, rest) = text.as_bytes().as_chunks();
-    let bytes = pairs.iter().map(|&[high, low]| u8::try_from(digit(high)? << 4 | digit(low)?).ok());
-    let bytes = bytes.collect::<Option<Vec<u8>>>().filter(|_| rest.is_empty());
-    let hash = bytes.and_then(|bytes| bytes.try_into().ok());
+    let hash = hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok());
     hash.ok_or_else(|| ApiError::malformed("`token_hash` must be 64 hexadecimal digits"))
 }
 

@@ -249,18 +249,12 @@ fn a_log_in_a_newer_format_is_rejected() {
     let data = Data::used(true);
     data.change(FIRST, |bytes| {
         bytes[8] = 9;
-        let crc = crc32(&bytes[..124]).to_le_bytes();
+        let crc = crc32fast::hash(&bytes[..124]).to_le_bytes();
         bytes[124..128].copy_from_slice(&crc);
     });
     let (text, code) = data.run_command("inspect");
     assert_eq!(code, 2, "{text}");
     assert!(text.contains("has format 9") && text.contains("use a newer version"), "{text}");
-}
-
-/// CRC-32 as used by zip.
-fn crc32(bytes: &[u8]) -> u32 {
-    let step = |crc: u32| if crc & 1 == 1 { (crc >> 1) ^ 0xedb8_8320 } else { crc >> 1 };
-    !bytes.iter().fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), |crc, _| step(crc)))
 }
 
 #[test]
