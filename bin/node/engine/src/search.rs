@@ -16,7 +16,6 @@
 //! File names are not indexed. They are matched in the chat state, so a deleted or expired file leaves nothing to
 //! erase here.
 
-mod bitmap;
 mod builder;
 mod dictionary;
 mod excerpt;
@@ -27,9 +26,17 @@ pub mod query;
 mod segment;
 mod terms;
 
+use std::ops::Range;
+
 pub use self::{
     builder::{IndexThread, Sources},
     excerpt::excerpt,
     index::{CandidateFilter, TextIndex},
     query::{Filters, Query, QueryError, Words},
 };
+
+/// Limits a range to a bit set of this size, which panics beyond it. A block's range may have no end.
+fn clamp(range: Range<usize>, size: usize) -> Range<usize> {
+    let end = range.end.min(size);
+    range.start.min(end)..end
+}

@@ -14,9 +14,10 @@ use std::{
     },
 };
 
+use fixedbitset::FixedBitSet;
+
 use super::{
-    Words,
-    bitmap::Bitmap,
+    Words, clamp,
     dictionary::{Dictionary, SegmentSet},
     segment::{LogRange, Segment},
     terms::{Clause, clauses},
@@ -102,17 +103,20 @@ impl SegmentFile {
     }
 
     /// Returns the entries that may satisfy all `clauses`, by their [`offsets`](Self::offsets).
-    fn candidates(&self, clauses: &[Clause], buffer: &mut Vec<u8>) -> Bitmap {
+    fn candidates(&self, clauses: &[Clause], buffer: &mut Vec<u8>) -> FixedBitSet {
         let all = 0..u64::MAX;
         let blocks = self.segment.candidates(clauses, buffer).unwrap_or_else(|| {
             self.is_broken.store(true, Ordering::Relaxed);
             vec![all.clone()]
         });
         if blocks.is_empty() {
-            return Bitmap::default();
+            return FixedBitSet::default();
         }
-        let mut candidates = Bitmap::new(self.offsets(all).end);
-        blocks.into_iter().for_each(|block| candidates.insert(self.offsets(block)));
+        let size = self.offsets(all).end;
+        let mut candidates = FixedBitSet::with_capacity(size);
+        blocks
+            .into_iter()
+            .for_each(|block| candidates.insert_range(clamp(self.offsets(block), size)));
         candidates
     }
 
@@ -161,7 +165,7 @@ pub struct CandidateFilter {
     /// The groups, each with the segments that may match once its dictionary has been scanned.
     groups: Vec<(Group, Option<SegmentSet>)>,
     /// The candidates of each segment that has been read.
-    candidates: Vec<Option<Bitmap>>,
+    candidates: Vec<Option<FixedBitSet>>,
     /// The entries of the segment that was last found to have no candidates.
     ruled_out: Range<u64>,
     /// Reused read buffer.
@@ -192,16 +196,18 @@ impl CandidateFilter {
                         .is_some_and(|bit| *found.get_or_insert_with(scan) & bit == 0)
                 });
                 let candidates = if lacks_words {
-                    Bitmap::default()
+                    FixedBitSet::default()
                 } else {
                     segment.candidates(&self.clauses, &mut self.buffer)
                 };
-                if candidates.is_empty() {
+                if candidates.is_clear() {
                     self.ruled_out = segment.range.after + 1..segment.range.upto + 1;
                 }
                 candidates
             });
-            if candidates.overlaps(segment.offsets(first..last + 1)) {
+            if candidates
+                .contains_any_in_range(clamp(segment.offsets(first..last + 1), candidates.len()))
+            {
                 return true;
             }
             last = segment.range.after;

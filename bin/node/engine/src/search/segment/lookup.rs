@@ -5,11 +5,12 @@
 
 use std::ops::Range;
 
+use fixedbitset::FixedBitSet;
 use memchr::{memchr_iter, memmem};
 
 use super::{Layout, Segment};
 use crate::search::{
-    bitmap::Bitmap,
+    clamp,
     paged_file::PageReader,
     postings::{Postings, take_varint},
     terms::{Clause, DELIMITER, Pattern},
@@ -46,15 +47,17 @@ impl Segment {
         };
         let mut blocks = None;
         for clause in clauses {
-            let mut starts = Bitmap::default();
+            let mut starts = FixedBitSet::default();
             for patterns in clause {
-                starts.unite(lookup.starts_of_all(patterns)?);
+                starts.union_with(&lookup.starts_of_all(patterns)?);
             }
-            if starts.is_empty() {
+            if starts.is_clear() {
                 return Some(Vec::new());
             }
             let mut remaining = blocks.or_else(|| self.blocks())?;
-            remaining.retain(|block| starts.overlaps(block.positions.clone()));
+            remaining.retain(|block| {
+                starts.contains_any_in_range(clamp(block.positions.clone(), starts.len()))
+            });
             if remaining.is_empty() {
                 return Some(Vec::new());
             }
@@ -82,20 +85,20 @@ impl Segment {
 
 impl Lookup<'_> {
     /// Returns the positions at which a needle with all these patterns may start.
-    fn starts_of_all(&mut self, patterns: &[Pattern]) -> Option<Bitmap> {
+    fn starts_of_all(&mut self, patterns: &[Pattern]) -> Option<FixedBitSet> {
         let (first, others) = patterns.split_first()?;
         let mut starts = self.starts_of(first)?;
         for pattern in others {
-            if starts.is_empty() {
+            if starts.is_clear() {
                 break;
             }
-            starts.intersect(&self.starts_of(pattern)?);
+            starts.intersect_with(&self.starts_of(pattern)?);
         }
         Some(starts)
     }
 
     /// Returns the positions at which a needle with this pattern may start.
-    fn starts_of(&mut self, Pattern { text, word }: &Pattern) -> Option<Bitmap> {
+    fn starts_of(&mut self, Pattern { text, word }: &Pattern) -> Option<FixedBitSet> {
         let (terms, total) = (self.terms, self.layout.positions);
         let (mut starts, mut previous) = (None, None);
         let finder = memmem::Finder::new(text);
@@ -105,12 +108,13 @@ impl Lookup<'_> {
             if previous.replace(term.clone()).as_ref() == Some(&term) {
                 continue;
             }
-            let starts = starts.get_or_insert_with(|| Bitmap::new(total as usize));
+            let starts = starts.get_or_insert_with(|| FixedBitSet::with_capacity(total as usize));
             let (group, number) = term;
             let mut lists = self.postings.read(group)?;
             let postings = std::iter::from_fn(|| Postings::take(&mut lists)).nth(number)?;
             postings.for_each(total, |Range { start, end }| {
-                starts.insert(start.saturating_sub(*word)..end.saturating_sub(*word));
+                let range = start.saturating_sub(*word)..end.saturating_sub(*word);
+                starts.insert_range(clamp(range, starts.len()));
             })?;
         }
         Some(starts.unwrap_or_default())
