@@ -1,6 +1,6 @@
 //! Channel deletion and tombstones.
 
-use std::{assert_matches, format, string::String, vec::Vec};
+use std::{assert_matches, string::String, vec::Vec};
 
 use crate::{
     AccountId, Action, Event, FileAction, MessageAction, MessageFilter, Posting, Rejection,

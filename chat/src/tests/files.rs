@@ -1,6 +1,6 @@
 //! Attachments: chunked uploads, sending, visibility and deletion.
 
-use std::{format, string::String, vec, vec::Vec};
+use std::{format, vec, vec::Vec};
 
 use crate::{
     Action, Applied, Body, Bytes, ChunkPosition, CommandResponse, Details, FileAction, FileChunk,

@@ -1,6 +1,6 @@
 //! Avatars and custom emoji: creation from uploads, visibility, replacement and removal.
 
-use std::{assert_matches, format, string::String, vec};
+use std::{assert_matches, format};
 
 use crate::{
     Action, ChunkPosition, Event, FileAction, FileId, ImageAction, ImageFormat, MessageAction,

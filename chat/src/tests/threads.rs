@@ -1,6 +1,6 @@
 //! Thread-only replies and followed threads: their limit, retries, and each way of losing them.
 
-use std::{format, string::String, vec::Vec};
+use std::{format, vec::Vec};
 
 use crate::{
     Action, Body, MessageAction, MessageId, Posting, Rejection, RetentionPolicy, SetChannel,
