@@ -99,6 +99,8 @@ pub(crate) struct Network {
     directions: BTreeMap<(NodeId, NodeId), Direction>,
     /// Number of messages lost, duplicated or reordered so far.
     pub(crate) message_faults: u64,
+    /// The messages that were dropped although their link stayed up, which QUIC never does.
+    pub(crate) silent_drops: u64,
 }
 
 impl Pair {
@@ -115,8 +117,15 @@ impl Pair {
 impl Network {
     pub(crate) fn new(nodes: &[NodeId], conditions: NetworkConditions, rng: Rng) -> Self {
         let (connections, directions) = (BTreeMap::new(), BTreeMap::new());
-        let mut network =
-            Self { rng, conditions, connections, directions, nodes: vec![], message_faults: 0 };
+        let mut network = Self {
+            rng,
+            conditions,
+            connections,
+            directions,
+            nodes: vec![],
+            message_faults: 0,
+            silent_drops: 0,
+        };
         for &node in nodes {
             network.insert(node);
         }
@@ -234,6 +243,7 @@ impl Network {
         let log_drop = if lane == Lane::Log { self.conditions.log_drop_per_mille } else { 0 };
         if self.rng.chance(self.conditions.drop_per_mille.max(log_drop)) {
             self.message_faults += 1;
+            self.silent_drops += 1;
             return;
         }
         if self.rng.chance(self.conditions.duplicate_per_mille) {

@@ -261,7 +261,11 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                         self.running(node).runtime.me,
                         codec::encode(&packet).expect("a node keeps to the limits"),
                     );
+                    let drops = self.network.silent_drops;
                     self.network.send(Route { from, to, lane }, bytes, &mut self.queue);
+                    if self.network.silent_drops > drops {
+                        self.on_silent_drop(to.node, &packet);
+                    }
                 }
                 Output::Effect(effect) => self.record_effect(node, &effect),
                 Output::Applied { entry, outcome, is_last, .. } => {

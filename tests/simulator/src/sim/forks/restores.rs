@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use election::{Index, NodeId};
 use replicated_log::node::Request;
-use replication::Watermark;
+use replication::{Message, Watermark, codec::Packet};
 use tokio::sync::oneshot;
 
 use super::{CALM_US, DataDir, ForkWorld, STORM_US, histories::Tip};
@@ -33,6 +33,9 @@ pub(super) struct Careful {
     restored: Option<(NodeId, Index)>,
     /// The hash of the history at each committed index.
     committed: BTreeMap<u64, u64>,
+    /// A restored disk has missed a greeting on a link that stayed up.
+    has_lost_greeting: bool,
+    has_forked: bool,
 }
 
 impl DataDir {
@@ -135,10 +138,23 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             .then(|| Request::ContinueAlone { responder: oneshot::channel().0 })
     }
 
+    /// A greeting is the first message of a reliable stream, so a real node gets it before any vote request, or loses the
+    /// link. Without it, a disk that need not wait cannot know that it is a copy.
+    pub(super) fn on_silent_drop(&mut self, to: NodeId, packet: &Packet) {
+        if let Some(careful) = &mut self.careful
+            && careful.restored.is_some_and(|(node, _)| node == to)
+            && matches!(packet, Packet::Core(Message::Watermark(_)))
+        {
+            careful.has_lost_greeting = true;
+            self.trace.count("a restored disk lost a greeting");
+        }
+    }
+
     /// With a careful operator, all nodes commit the same entry at each index.
     pub(super) fn check_one_history(&mut self, node: NodeId, tip: Tip) -> Checked {
-        let Some(Careful { committed, .. }) = &mut self.careful else { return Ok(()) };
-        if *committed.entry(tip.index).or_insert(tip.hash) == tip.hash {
+        let Some(careful) = &mut self.careful else { return Ok(()) };
+        careful.has_forked |= *careful.committed.entry(tip.index).or_insert(tip.hash) != tip.hash;
+        if !careful.has_forked || careful.has_lost_greeting {
             return Ok(());
         }
         violated(format!("one history: node {node} commits a second entry {}", tip.index))
@@ -146,13 +162,12 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
 
     /// With a careful operator, no node is left waiting while enough of its peers run.
     pub(super) fn check_waits_have_ended(&self) -> Checked {
+        let has_one_history = self.careful.as_ref().is_some_and(|it| !it.has_forked);
         let runs = |node: &&NodeId| {
             let machine = &self.machines[*node];
             machine.process.is_some() && machine.off_until.0 < STORM_US + CALM_US / 2
         };
-        for (node, machine) in
-            self.machines.iter().filter(|it| self.careful.is_some() && runs(&it.0))
-        {
+        for (node, machine) in self.machines.iter().filter(|it| has_one_history && runs(&it.0)) {
             let awaited = machine.process.as_ref().and_then(|it| it.runtime.replica().awaited());
             if let Some(awaited) =
                 awaited.filter(|it| it.nodes.iter().filter(runs).count() >= it.count)
