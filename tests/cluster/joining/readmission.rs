@@ -165,6 +165,8 @@ async fn a_former_host_does_not_take_the_place_of_one_whose_join_was_interrupted
     let admitted = disk(&owner.cluster().await.unwrap(), 3);
     assert_ne!(admitted, first_disk);
 
+    // The request of the first disk is listed for a few seconds, and must not pass for that of the empty one.
+    status_where(&owner, "no node is waiting", |status| status.joiners.is_empty()).await;
     old.join("");
     wait_for_joiner(&owner, 3).await;
     send(&owner, "a private message").await;
