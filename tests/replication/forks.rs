@@ -12,6 +12,7 @@ use wal::{Entry, EntryKind, FaultyKind, FaultyRange, Op};
 use super::{
     constants::{BUFFERED_MAX, GRACE_ELECTIONS},
     disk::voter,
+    disk_rollback::vote,
     harness::{Harness, append, at, bound_boot, commits, entry, heartbeat},
 };
 
@@ -102,6 +103,21 @@ fn messages_are_buffered_up_to_the_limit_but_the_watermark_is_never_dropped() {
     assert_eq!(sent(&effects).iter().filter(responses).count(), BUFFERED_MAX);
     assert!(sent(&effects).contains(&&Message::RolledBack { held: at(9, 50) }));
     assert_eq!(one.replica.status().term, Term(9));
+}
+
+#[test]
+fn a_buffered_vote_request_does_not_overtake_the_watermark() {
+    let mut one = linked(boot(3, 6));
+    one.now = one.now.plus(Micros::from_millis(60_000));
+    one.receive(2, vote(9, at(2, 6)));
+    one.receive(2, Message::Watermark(Watermark { held: at(8, 50), ..Watermark::default() }));
+    let mut effects = one.receive(2, report(6, span(OWN, 4, 6), true));
+    effects.extend(one.sync());
+    let is_granted = |message: &&Message| {
+        matches!(message, Message::Election(election::Message::VoteResponse { granted: true, .. }))
+    };
+    assert!(sent(&effects).contains(&&Message::RolledBack { held: at(8, 50) }), "{effects:?}");
+    assert!(!sent(&effects).iter().any(is_granted), "{effects:?}");
 }
 
 #[test]

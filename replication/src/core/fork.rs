@@ -203,10 +203,11 @@ impl Core {
         if peer.is_trusted() {
             return Some(message);
         }
-        // The watermark gets an extra slot: it detects a restored disk, and is sent only once per link.
+        // The watermark detects a restored disk, which must not vote. It is sent only once per link, so it gets an
+        // extra slot, and is handled before a vote request that the peer sent while its own comparison was running.
         let is_watermark = matches!(message, Message::Watermark(_));
         if peer.fork().is_none() && peer.buffered.len() < BUFFERED_MAX + usize::from(is_watermark) {
-            peer.buffered.push(message);
+            peer.buffered.insert(if is_watermark { 0 } else { peer.buffered.len() }, message);
         }
         None
     }
