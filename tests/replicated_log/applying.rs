@@ -56,12 +56,20 @@ impl StateMachine for Probe {
     type Event = ();
 
     fn apply(&mut self, _: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
-        self.record(if command.is_empty() { "fast" } else { "slow" });
+        self.record(match command {
+            b"" => "fast",
+            b"?" => "announced",
+            _ => "slow",
+        });
         let until = Instant::now() + Duration::from_millis(command.len() as u64);
         while let Some(left) = until.checked_duration_since(Instant::now()) {
             thread::park_timeout(left);
         }
         Ok(Applied::new(Arc::clone(&self.outcome)))
+    }
+
+    fn is_quick(command: &[u8]) -> bool {
+        command != b"?"
     }
 
     fn write_checkpoint(&self, _: &mut Sink<'_>) -> Result<(), LogError> {
@@ -97,7 +105,11 @@ async fn slow_commands_and_clones_leave_the_consensus_thread() {
         })
         .await;
     };
-    fast_path().await;
+    for _ in 0..10 {
+        fast_path().await;
+        log.propose("?", Pace::Now).await.unwrap();
+    }
+    assert_eq!(count("announced"), 0);
     log.checkpoint().await;
     let failure = until("a checkpoint", async || log.status().checkpoint_failure).await;
     assert!(failure.reason.contains("a key is not a string"), "{failure:?}");

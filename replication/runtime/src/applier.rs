@@ -2,8 +2,8 @@
 //!
 //! A small batch is applied by the caller of [`Applier::commit`], unless another thread is already applying. Waking a
 //! thread would cost more and add latency for a single client. Everything else is left to [`Applier::step`]. That caller
-//! also sends the heartbeats, so it stops after a slow entry, applies no shared one, and never clones the state for a
-//! checkpoint.
+//! also sends the heartbeats, so it applies only single commands that the state machine calls quick, and stops after one
+//! that was slow anyway.
 //!
 //! Invariants:
 //! - only the holder of the apply lock writes the state; all others read it under a short read lock;
@@ -386,8 +386,13 @@ impl<S: StateMachine> Applier<S> {
     fn apply_inline(&self, head: &mut CheckpointHeader) -> Result<(), StateError> {
         let entries = self.read_committed()?.unwrap_or_default();
         // A shared entry cannot stop after a slow command. Sharing may begin within these entries.
-        let is_quick = |entry: &&Entry| {
-            entry.kind != EntryKind::Checkpoint && Sharing::ALL.unpack(entry).is_none()
+        let is_quick = |entry: &&Entry| match entry.kind {
+            EntryKind::NoOp => true,
+            // A rise of the feature level can migrate the whole state.
+            EntryKind::Checkpoint | EntryKind::Config => false,
+            EntryKind::Command => {
+                Sharing::ALL.unpack(entry).is_none() && entry::is_quick::<S>(entry)
+            }
         };
         let count = entries.iter().take_while(is_quick).count();
         // The caller is the consensus thread, which must not wait for a reader.

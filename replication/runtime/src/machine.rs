@@ -146,6 +146,13 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         format!("a command of {} bytes", command.len())
     }
 
+    /// Whether a command takes at most a few milliseconds in any state. Only such commands are applied on the thread
+    /// that sends the heartbeats, which saves a lone client the time to wake another one.
+    #[must_use]
+    fn is_quick(_command: &[u8]) -> bool {
+        true
+    }
+
     /// Whether a command is still accepted when the disks are nearly full, because it frees space.
     #[must_use]
     fn may_use_reserve(_command: &[u8]) -> bool {

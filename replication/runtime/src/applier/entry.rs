@@ -105,6 +105,12 @@ pub fn apply_commands<S: StateMachine>(
     Ok(())
 }
 
+/// Whether the state machine calls an entry's command quick. A panic is left for `apply` to report.
+pub(super) fn is_quick<S: StateMachine>(entry: &Entry) -> bool {
+    let command = entry.payload.get(STAMP_BYTES..).unwrap_or_default();
+    panic::catch_unwind(|| S::is_quick(command)).unwrap_or(false)
+}
+
 fn panicked<S: StateMachine>(
     CommandId { index, position }: CommandId,
     command: &[u8],
