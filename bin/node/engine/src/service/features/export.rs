@@ -9,8 +9,8 @@
 //!
 //! Invariants:
 //! - A team export is in the audit log before its first byte is sent.
-//! - An export holds no snapshot of the messages. Each page comes from the current state, after a check of the session
-//!   and the permission, so it omits what was deleted or became unreadable meanwhile.
+//! - An export holds no snapshot while it waits for its receiver. After each chunk, it checks the session and the
+//!   permission and takes the current state, so it omits what was deleted or became unreadable meanwhile.
 //! - The zip's central directory is sent only if everything else was, so an aborted export is not a valid zip.
 
 mod archive;
@@ -18,7 +18,7 @@ mod paths;
 mod slack;
 mod writer;
 
-use std::io;
+use std::{cell::Cell, io, rc::Rc};
 
 use bytes::Bytes;
 use chat::{
@@ -78,6 +78,27 @@ pub enum ExportFailed {
     /// The zip could not be encoded.
     #[error("the zip could not be written")]
     Zip(#[from] zip::result::ZipError),
+}
+
+/// A recent copy of the state, which is scanned without the lock. It shares its memory, but a copy for each small
+/// conversation would still take most of an export's time.
+struct Snapshot<'a> {
+    export: &'a Export,
+    state: Cell<Option<Rc<State>>>,
+}
+
+impl Snapshot<'_> {
+    fn get(&self) -> Result<Rc<State>, ExportFailed> {
+        let state = self.state.take();
+        let state = state.unwrap_or_else(|| self.export.service.inner.fold.state().clone().into());
+        self.export.check_access(&state)?;
+        self.state.set(Some(Rc::clone(&state)));
+        Ok(state)
+    }
+
+    fn expire(&self) {
+        self.state.set(None);
+    }
 }
 
 impl ExportLimits {
@@ -149,18 +170,13 @@ impl Export {
     /// # Errors
     /// See [`ExportFailed`]. The chunks sent until then are not a valid zip.
     pub fn write(self, mut send: impl FnMut(Bytes) -> io::Result<()>) -> Result<(), ExportFailed> {
+        let snapshot = Snapshot { export: &self, state: Cell::new(None) };
         let mut send = |chunk| {
+            snapshot.expire();
             self.check_access(&self.service.inner.fold.state())?;
             send(chunk).map_err(ExportFailed::Send)
         };
-        writer::write(&self, archive::Archive::new(&mut send))
-    }
-
-    /// Returns the current state, so that it can be scanned without the lock. The copy shares its memory.
-    fn state(&self) -> Result<State, ExportFailed> {
-        let state = self.service.inner.fold.state().clone();
-        self.check_access(&state)?;
-        Ok(state)
+        writer::write(&snapshot, archive::Archive::new(&mut send))
     }
 
     fn check_access(&self, state: &State) -> Result<(), ExportFailed> {

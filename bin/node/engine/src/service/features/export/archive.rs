@@ -19,6 +19,11 @@ use super::{ExportFailed, slack};
 const CHUNK_BYTES: usize = 128 * 1024;
 /// The exported data is private, also when it is unpacked.
 const FILE_MODE: u32 = 0o600;
+/// A shorter list is not compressed. Setting up the compressor takes longer than writing it, and saves little.
+const COMPRESSED_BYTES_MIN: usize = 1_024;
+/// The bytes of a list that are collected before they are compressed.
+const LIST_BUFFER_BYTES: usize = 32 * 1024;
+const COMPRESSION_LEVEL: i64 = 2;
 
 type SendChunk<'a> = &'a mut dyn FnMut(Bytes) -> Result<(), ExportFailed>;
 
@@ -26,8 +31,16 @@ pub(super) struct Archive<'a> {
     zip: ZipWriter<StreamWriter<Buffer>>,
     buffer: Buffer,
     send: SendChunk<'a>,
-    /// The bytes of the items in the open JSON list, or `None` if no list is open.
-    list_bytes: Option<usize>,
+    list: Option<List>,
+}
+
+/// An open JSON list.
+struct List {
+    /// Its path and time, until its entry has begun.
+    entry: Option<(String, u64)>,
+    unwritten: Vec<u8>,
+    /// The bytes of its items.
+    bytes: usize,
 }
 
 #[derive(Clone, Default)]
@@ -47,28 +60,35 @@ impl<'a> Archive<'a> {
     pub(super) fn new(send: SendChunk<'a>) -> Self {
         let buffer = Buffer::default();
         let zip = ZipWriter::new_stream(buffer.clone()).set_auto_large_file();
-        Self { zip, buffer, send, list_bytes: None }
+        Self { zip, buffer, send, list: None }
     }
 
-    /// Begins a compressed entry that holds a JSON list.
+    /// Begins an entry that holds a JSON list.
     pub(super) fn begin_list(&mut self, path: &str, time_us: u64) -> Result<(), ExportFailed> {
-        self.begin(path, options(time_us).compression_method(CompressionMethod::Deflated))?;
-        self.list_bytes = Some(0);
-        self.write(b"[")
+        self.end_list()?;
+        let entry = Some((path.to_owned(), time_us));
+        self.list = Some(List { entry, unwritten: Vec::from("["), bytes: 0 });
+        Ok(())
     }
 
     /// Adds an item to the open list, on a line of its own.
     pub(super) fn push(&mut self, item: &impl Serialize) -> Result<(), ExportFailed> {
-        let before = self.list_bytes();
-        let mut line = Vec::from(if before == 0 { "\n" } else { ",\n" });
-        serde_json::to_writer(&mut line, item).map_err(|error| ZipError::Io(error.into()))?;
-        self.list_bytes = Some(before + line.len());
-        self.write(&line)
+        let mut list = self.list.take().expect("a list is open");
+        let before = list.unwritten.len();
+        list.unwritten.extend_from_slice(if list.bytes == 0 { b"\n" } else { b",\n" });
+        serde_json::to_writer(&mut list.unwritten, item)
+            .map_err(|error| ZipError::Io(error.into()))?;
+        list.bytes += list.unwritten.len() - before;
+        if list.unwritten.len() >= LIST_BUFFER_BYTES {
+            self.write_list(&mut list)?;
+        }
+        self.list = Some(list);
+        Ok(())
     }
 
     /// The uncompressed size of the open list's items.
     pub(super) fn list_bytes(&self) -> usize {
-        self.list_bytes.unwrap_or(0)
+        self.list.as_ref().map_or(0, |list| list.bytes)
     }
 
     /// Begins an uncompressed entry of this size.
@@ -78,8 +98,9 @@ impl<'a> Archive<'a> {
         time_us: u64,
         bytes: u64,
     ) -> Result<(), ExportFailed> {
-        let stored = options(time_us).compression_method(CompressionMethod::Stored);
-        self.begin(path, stored.large_file(bytes >= zip::ZIP64_BYTES_THR))
+        self.end_list()?;
+        self.zip.start_file(path, options(time_us).large_file(bytes >= zip::ZIP64_BYTES_THR))?;
+        self.send_full_chunk()
     }
 
     /// Appends to the open entry.
@@ -106,14 +127,25 @@ impl<'a> Archive<'a> {
         rest.chunks(CHUNK_BYTES).try_for_each(|chunk| (self.send)(rest.slice_ref(chunk)))
     }
 
-    fn begin(&mut self, path: &str, options: SimpleFileOptions) -> Result<(), ExportFailed> {
-        self.end_list()?;
-        self.zip.start_file(path, options)?;
-        self.send_full_chunk()
+    fn end_list(&mut self) -> Result<(), ExportFailed> {
+        let Some(mut list) = self.list.take() else { return Ok(()) };
+        list.unwritten.extend_from_slice(b"\n]\n");
+        self.write_list(&mut list)
     }
 
-    fn end_list(&mut self) -> Result<(), ExportFailed> {
-        self.list_bytes.take().map_or(Ok(()), |_| self.write(b"\n]\n"))
+    fn write_list(&mut self, list: &mut List) -> Result<(), ExportFailed> {
+        if let Some((path, time_us)) = list.entry.take() {
+            let mut options = options(time_us);
+            if list.unwritten.len() >= COMPRESSED_BYTES_MIN {
+                options = options
+                    .compression_method(CompressionMethod::Deflated)
+                    .compression_level(Some(COMPRESSION_LEVEL));
+            }
+            self.zip.start_file(path, options)?;
+        }
+        self.write(&list.unwritten)?;
+        list.unwritten.clear();
+        Ok(())
     }
 
     fn send_full_chunk(&mut self) -> Result<(), ExportFailed> {
@@ -130,6 +162,7 @@ fn options(time_us: u64) -> SimpleFileOptions {
     let time =
         DateTime::from_date_and_time(time.year().unsigned_abs(), month, day, hour, minute, second);
     SimpleFileOptions::DEFAULT
+        .compression_method(CompressionMethod::Stored)
         .last_modified_time(time.unwrap_or_default())
         .unix_permissions(FILE_MODE)
 }

@@ -8,6 +8,7 @@ use chat::{
     limits::SECOND_US,
 };
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use serde::Serialize;
 use serde_json::{Value, json};
 use slack_format::{
     emoji::reaction_name,
@@ -102,21 +103,80 @@ pub(super) fn conversation(conversation: &ExportedConversation, id: Id, name: &s
     })
 }
 
-/// An item of a daily file. Without a body, it is the tombstone of a thread's root.
-pub(super) fn message(
+/// An item of a daily file. There are millions, so it is no [`Value`].
+#[derive(Default, Serialize)]
+pub(super) struct Message<'a> {
+    r#type: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subtype: Option<&'static str>,
+    user: Option<Id>,
+    ts: String,
+    text: String,
+    /// The conversion of the text loses detail, so Holdfast's importer reads this instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    holdfast: Option<Original<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hidden: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thread_ts: Option<String>,
+    #[serde(flatten)]
+    thread: Option<Thread>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    edited: Option<Stamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bot_id: Option<Id>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    username: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pinned_to: Option<[Id; 1]>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    reactions: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<Value>,
+}
+
+#[derive(Serialize)]
+struct Original<'a> {
+    text: &'a str,
+    cards: &'a [Card],
+}
+
+/// The fields of a thread's root.
+#[derive(Serialize)]
+struct Thread {
+    reply_count: usize,
+    reply_users_count: usize,
+    reply_users: Vec<Id>,
+    latest_reply: String,
+    replies: Vec<Stamp>,
+}
+
+#[derive(Serialize)]
+struct Stamp {
+    user: Id,
+    ts: String,
+}
+
+/// Without a body, the message is the tombstone of a thread's root.
+pub(super) fn message<'a>(
     message: &ExportedMessage,
-    body: Option<&MessageBody>,
+    body: Option<&'a MessageBody>,
     conversation: Id,
     channels: &Directories,
-) -> Value {
-    let (user, time_us) = (Id::user(message.author), message.meta.time_us);
-    let mut json = json!({"type": "message", "user": user, "ts": ts(time_us)});
-    add_thread(&mut json, message);
+) -> Message<'a> {
+    let (user, time_us, thread) = (Id::user(message.author), message.meta.time_us, thread(message));
+    let head = Message {
+        r#type: "message",
+        subtype: (message.root_us.is_some() && !message.thread_only).then_some("thread_broadcast"),
+        user: Some(user),
+        ts: ts(time_us),
+        thread_ts: thread.as_ref().map(|_| time_us).or(message.root_us).map(ts),
+        thread,
+        ..Message::default()
+    };
     let Some(MessageBody { text, cards, sender, edited }) = body else {
-        json["subtype"] = json!("tombstone");
-        json["text"] = json!("This message was deleted.");
-        json["hidden"] = json!(true);
-        return json;
+        let text = "This message was deleted.".to_owned();
+        return Message { subtype: Some("tombstone"), text, hidden: Some(true), ..head };
     };
     let mentioned = |name: &str| message.mentions.iter().find(|(_, known)| known == name);
     let references = References {
@@ -125,51 +185,33 @@ pub(super) fn message(
         uses_shortcodes: false,
         channel: &|name| channels.channel(name).map(|(id, name)| (id, name.to_owned())),
     };
-    json["text"] = json!(chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)));
-    // The conversion loses detail, so Holdfast's importer reads this instead.
-    json["holdfast"] = json!({"text": text, "cards": cards});
-    if *edited {
+    Message {
+        text: chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)).into(),
+        holdfast: Some(Original { text, cards }),
         // The state does not keep the time of an edit.
-        json["edited"] = json!({"user": user, "ts": ts(time_us)});
+        edited: edited.then(|| Stamp { user, ts: ts(time_us) }),
+        bot_id: message.by_bot.then(|| Id::bot(message.author)),
+        username: sender,
+        pinned_to: message.pinned.then_some([conversation]),
+        reactions: message.reactions.iter().map(|(emoji, by)| reaction(emoji, by)).collect(),
+        files: message.files.iter().map(|it| file(it, user, time_us)).collect(),
+        ..head
     }
-    if message.by_bot {
-        json["bot_id"] = json!(Id::bot(message.author));
-    }
-    if !sender.is_empty() {
-        json["username"] = json!(sender);
-    }
-    if message.pinned {
-        json["pinned_to"] = json!([conversation]);
-    }
-    if !message.reactions.is_empty() {
-        json["reactions"] =
-            message.reactions.iter().map(|(emoji, by)| reaction(emoji, by)).collect();
-    }
-    if !message.files.is_empty() {
-        json["files"] = message.files.iter().map(|it| file(it, user, time_us)).collect();
-    }
-    json
 }
 
-fn add_thread(json: &mut Value, message: &ExportedMessage) {
-    if let Some(root_us) = message.root_us {
-        json["thread_ts"] = json!(ts(root_us));
-        if !message.thread_only {
-            json["subtype"] = json!("thread_broadcast");
-        }
-    }
-    let Some((_, latest_us)) = message.replies.last() else { return };
+fn thread(message: &ExportedMessage) -> Option<Thread> {
+    let (_, latest_us) = message.replies.last()?;
     let mut repliers: Vec<AccountId> = message.replies.iter().map(|(by, _)| *by).collect();
     repliers.sort_unstable();
     repliers.dedup();
-    let reply =
-        |(by, time_us): &(AccountId, u64)| json!({"user": Id::user(*by), "ts": ts(*time_us)});
-    json["thread_ts"] = json!(ts(message.meta.time_us));
-    json["reply_count"] = json!(message.replies.len());
-    json["reply_users_count"] = json!(repliers.len());
-    json["reply_users"] = repliers.into_iter().map(|by| json!(Id::user(by))).collect();
-    json["latest_reply"] = json!(ts(*latest_us));
-    json["replies"] = message.replies.iter().map(reply).collect();
+    let reply = |&(by, time_us): &(AccountId, u64)| Stamp { user: Id::user(by), ts: ts(time_us) };
+    Some(Thread {
+        reply_count: message.replies.len(),
+        reply_users_count: repliers.len(),
+        reply_users: repliers.into_iter().map(Id::user).collect(),
+        latest_reply: ts(*latest_us),
+        replies: message.replies.iter().map(reply).collect(),
+    })
 }
 
 fn reaction(emoji: &str, by: &[AccountId]) -> Value {

@@ -15,7 +15,7 @@ use jiff::civil::Date;
 use slack_format::id::{Id, ts};
 
 use super::{
-    Export, ExportFailed,
+    Export, ExportFailed, Snapshot,
     archive::Archive,
     paths::{self, Directories},
     slack::{self, MessageBody},
@@ -33,6 +33,7 @@ const DAY_BYTES_MAX: usize = 64 << 20;
 
 struct Writer<'a> {
     export: &'a Export,
+    snapshot: &'a Snapshot<'a>,
     archive: Archive<'a>,
     /// The accounts that the written entries refer to.
     accounts: BTreeSet<AccountId>,
@@ -56,17 +57,21 @@ struct Day {
     part: usize,
 }
 
-pub(super) fn write<'a>(export: &'a Export, archive: Archive<'a>) -> Result<(), ExportFailed> {
+pub(super) fn write<'a>(
+    snapshot: &'a Snapshot<'a>,
+    archive: Archive<'a>,
+) -> Result<(), ExportFailed> {
+    let export = snapshot.export;
     let accounts = BTreeSet::from([export.filter.by]);
     let mut writer =
-        Writer { export, archive, accounts, files: Vec::new(), unreadable: Vec::new() };
+        Writer { export, snapshot, archive, accounts, files: Vec::new(), unreadable: Vec::new() };
     let directories = writer.lists()?;
     for (conversation, id, directory) in directories.iter() {
         writer.conversation(conversation, id, directory, &directories)?;
     }
     writer.users()?;
     if !writer.unreadable.is_empty() {
-        writer.archive.begin_list("unreadable.json", export.state()?.time_us())?;
+        writer.archive.begin_list("unreadable.json", snapshot.get()?.time_us())?;
         writer.unreadable.iter().try_for_each(|path| writer.archive.push(path))?;
         writer.archive.mark_incomplete()?;
     }
@@ -91,7 +96,7 @@ impl Day {
 
 impl Writer<'_> {
     fn lists(&mut self) -> Result<Directories, ExportFailed> {
-        let state = self.export.state()?;
+        let state = self.snapshot.get()?;
         let all = || state.exported_conversations(self.export.filter);
         let directories = Directories::new(all().map(|it| (it.id, it.kind, it.name)).collect());
         for (path, kind) in slack::LISTS {
@@ -142,7 +147,7 @@ impl Writer<'_> {
     #[expect(clippy::disallowed_methods, reason = "an export runs on a blocking thread")]
     fn page(&self, conversation: ConversationId, after: u64) -> Result<Page, ExportFailed> {
         loop {
-            let state = self.export.state()?;
+            let state = self.snapshot.get()?;
             let messages = state.exported_messages(self.export.filter, conversation, after);
             let messages: Vec<_> = messages.take(PAGE_MESSAGES).collect();
             let commands =
@@ -167,6 +172,7 @@ impl Writer<'_> {
                 return Ok(Page { messages, unreadable });
             }
             thread::sleep(REPAIR_PAUSE);
+            self.snapshot.expire();
         }
     }
 
@@ -183,7 +189,7 @@ impl Writer<'_> {
     /// Writes the users with their avatars. A personal export has only the users that it refers to, and only the
     /// exporter's avatar.
     fn users(&mut self) -> Result<(), ExportFailed> {
-        let (state, filter) = (self.export.state()?, self.export.filter);
+        let (state, filter) = (self.snapshot.get()?, self.export.filter);
         let is_team = filter.scope != ExportScope::Personal;
         let mut avatars = Vec::new();
         self.archive.begin_list("users.json", state.time_us())?;
@@ -227,13 +233,16 @@ impl Writer<'_> {
         time_us: u64,
         chunks: impl Fn(&State) -> Option<Vec<u64>>,
     ) -> Result<(), ExportFailed> {
-        let Some(indexes) = chunks(&self.export.state()?) else { return Ok(()) };
+        let Some(indexes) = chunks(&*self.snapshot.get()?) else { return Ok(()) };
         let path = paths::upload(file);
         self.archive.begin_file(&path, time_us, file.bytes)?;
         for indexes in indexes.chunks(READ_CHUNKS) {
             let commands = self.read(indexes)?;
-            // After the read, so that an erased chunk is not taken for a lost one.
-            if chunks(&self.export.state()?).is_none() {
+            if commands.len() < indexes.len() {
+                // An erased chunk must not be taken for a lost one.
+                self.snapshot.expire();
+            }
+            if chunks(&*self.snapshot.get()?).is_none() {
                 return self.archive.withdraw(&path);
             }
             for index in indexes {
