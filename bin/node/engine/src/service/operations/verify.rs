@@ -3,8 +3,6 @@
 //! The state hash does not cover them: the state only names the entries that hold them. A node that received
 //! a checkpoint from a diverged log therefore has the right state hash and the wrong bodies.
 
-use std::collections::BTreeMap;
-
 use chat::{MessageMeta, Role, State};
 use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
@@ -21,6 +19,8 @@ const PAGE_INDEXES_MAX: u64 = 1 << 20;
 /// One request ends after about this many bytes.
 const PAGE_BYTES_MAX: usize = 64 << 20;
 const READ_BYTES: usize = 1 << 20;
+/// The messages of this many log indexes are in memory at a time.
+const WINDOW_INDEXES: u64 = 1 << 16;
 
 /// The digest of the live entries in a range of the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -95,8 +95,7 @@ impl Service {
         let (state, mut bodies) =
             self.inner.fold.bodies_after(&self.inner.store, after, BodySelection::All)?;
         let mut upto = upto.min(state.applied());
-        let messages: BTreeMap<u64, MessageMeta> =
-            state.bodies(after, upto).filter_map(|meta| Some((meta.body?, meta))).collect();
+        let mut messages = Window::default();
         let (mut indexes, mut contents) = (Sha256::new(), Sha256::new());
         let (mut bytes, mut corrupt) = (0, None);
         'page: loop {
@@ -112,7 +111,10 @@ impl Service {
                 if entry.index > upto {
                     break 'page;
                 }
-                if messages.get(&entry.index).is_some_and(|meta| !is_body(&state, meta, &entry)) {
+                if messages
+                    .with_body_at(&state, entry.index)
+                    .is_some_and(|meta| !is_body(&state, meta, &entry))
+                {
                     corrupt = Some(entry.index);
                     break 'page;
                 }
@@ -127,6 +129,26 @@ impl Service {
         }
         let (indexes, contents) = (indexes.finalize().into(), contents.finalize().into());
         Ok(BodyDigest { upto, indexes, contents, corrupt })
+    }
+}
+
+/// The messages whose bodies are in a range of the log.
+#[derive(Default)]
+struct Window {
+    upto: u64,
+    by_body: Vec<MessageMeta>,
+}
+
+impl Window {
+    /// The indexes must ascend.
+    fn with_body_at(&mut self, state: &State, index: u64) -> Option<&MessageMeta> {
+        if index > self.upto {
+            self.upto = index + WINDOW_INDEXES;
+            self.by_body.clear();
+            self.by_body.extend(state.bodies(index - 1, self.upto));
+            self.by_body.sort_unstable_by_key(|meta| meta.body);
+        }
+        self.by_body.get(self.by_body.binary_search_by_key(&Some(index), |meta| meta.body).ok()?)
     }
 }
 
