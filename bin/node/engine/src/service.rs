@@ -211,6 +211,7 @@ struct Shared {
     page_reads: shares::FairLock,
     /// Allows one point-in-time read at a time.
     point_in_time_lock: shares::FairLock,
+    rebuilt_state: Arc<point_in_time::RebuiltState>,
     /// Allows one message to be highlighted at a time.
     highlight_lock: shares::FairLock,
     /// Held while a session renewal is in flight.
@@ -258,6 +259,7 @@ impl Service {
             relay: bot_sockets::relay::Relay::default(),
             page_reads: shares::FairLock::for_holders(PAGE_READS_MAX),
             point_in_time_lock: shares::FairLock::default(),
+            rebuilt_state: Arc::default(),
             highlight_lock: shares::FairLock::default(),
             renewal_permit: Arc::new(Semaphore::new(1)),
             certificate_fault: Mutex::default(),

@@ -1,10 +1,17 @@
 //! Point-in-time reads: rebuilds an earlier state from the preceding checkpoint and the log.
 
-use std::{borrow::Cow, sync::Arc};
+use std::{
+    borrow::Cow,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use chat::{AccountId, MessageFilter, MessageId, MessageMeta, MessageScan, Rejection, State};
 use replicated_log::start::Levels;
-use tokio::time::timeout_at;
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout_at},
+};
 
 use super::{ReadError, RequestContext, Service, admission::shares::FairGuard};
 use crate::{
@@ -21,6 +28,12 @@ pub(super) struct EarlierState {
     _guard: FairGuard,
 }
 
+/// The state that was rebuilt last. A client reads its further pages at the same index.
+#[derive(Debug, Default)]
+pub(super) struct RebuiltState(Mutex<Option<Arc<State>>>);
+
+/// The time for which a rebuilt state is kept.
+const REBUILT_LIFETIME: Duration = Duration::from_secs(10);
 /// Bytes of entries read from the log at once.
 const READ_BYTES: usize = 1 << 20;
 
@@ -28,15 +41,19 @@ impl RequestContext {
     /// Returns this context with the state as of `index`, restricted to what `reader` may still see. Fails if
     /// `index` precedes both checkpoints, the deadline passes, or the log is unreadable.
     pub(super) async fn as_of(&self, reader: AccountId, index: u64) -> Result<Self, ReadError> {
-        let Service { inner, shared } = &self.service;
         self.service.applied(index, self.deadline).await?;
-        let guard = timeout_at(self.deadline, shared.point_in_time_lock.lock(reader)).await;
+        let guard =
+            timeout_at(self.deadline, self.service.shared.point_in_time_lock.lock(reader)).await;
         let guard = guard.map_err(|_elapsed| ReadError::Busy)?;
-        let (store, genesis, fold) = (inner.store.clone(), inner.genesis, Arc::clone(&inner.fold));
-        let task = tokio::task::spawn_blocking(move || {
-            let state = state_at(&store, index, genesis)?;
+        let service = self.service.clone();
+        let task = spawn_blocking(move || {
             // A clone shares its memory with the original, and does not hold the fold's lock.
-            let current = State::clone(&fold.state());
+            let current = State::clone(&service.inner.fold.state());
+            let state = if current.applied() == index {
+                Some(current.clone())
+            } else {
+                service.rebuilt(index)?
+            };
             let state = state.map(|state| state.restricted(reader, &current));
             Ok::<_, StateError>(state.map(|state| EarlierState { state, _guard: guard }))
         });
@@ -80,15 +97,47 @@ impl RequestContext {
     }
 }
 
-/// Rebuilds the state as of `index`. Returns `None` if the checkpoints and log no longer cover it.
+impl Service {
+    /// Returns the state as of `index`, and keeps it for a while. This blocks.
+    fn rebuilt(&self, index: u64) -> Result<Option<State>, StateError> {
+        let slot = Arc::clone(&self.shared.rebuilt_state);
+        // An unsuitable state is freed first, so that there are never two.
+        let kept = slot.take_if(|_| true).filter(|state| state.applied() <= index);
+        let Some(state) = state_at(&self.inner.store, index, self.inner.genesis, kept)? else {
+            return Ok(None);
+        };
+        let kept = Arc::new(state.clone());
+        let this = Arc::downgrade(&kept);
+        *slot.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(kept);
+        tokio::spawn(async move {
+            sleep(REBUILT_LIFETIME).await;
+            // Freeing a large state takes too long for a thread that serves clients.
+            spawn_blocking(move || drop(slot.take_if(|kept| Arc::as_ptr(kept) == this.as_ptr())));
+        });
+        Ok(Some(state))
+    }
+}
+
+impl RebuiltState {
+    fn take_if(&self, is_wanted: impl FnOnce(&mut Arc<State>) -> bool) -> Option<State> {
+        let taken = self.0.lock().unwrap_or_else(PoisonError::into_inner).take_if(is_wanted);
+        taken.map(Arc::unwrap_or_clone)
+    }
+}
+
+/// Rebuilds the state as of `index`, from `earlier` unless a checkpoint is nearer. Returns `None` if the checkpoints and log no longer cover it.
 fn state_at(
     store: &Store,
     index: u64,
     genesis: chat::Genesis,
+    earlier: Option<State>,
 ) -> Result<Option<State>, StateError> {
     let checkpoints = store.archive.checkpoints();
-    let mut state = match checkpoints.iter().find(|checkpoint| checkpoint.index <= index) {
-        Some(checkpoint) => {
+    let checkpoint = checkpoints.iter().find(|checkpoint| checkpoint.index <= index);
+    let earlier = earlier.filter(|state| checkpoint.is_none_or(|it| it.index <= state.applied()));
+    let mut state = match (earlier, checkpoint) {
+        (Some(earlier), _) => earlier,
+        (None, Some(checkpoint)) => {
             match Start::from_checkpoint(
                 &store.archive,
                 *checkpoint,
@@ -99,7 +148,7 @@ fn state_at(
                 start => start?.state.0,
             }
         }
-        None => State::new(genesis),
+        (None, None) => State::new(genesis),
     };
     while state.applied() < index {
         match store.reader.read(state.applied() + 1, index, READ_BYTES) {
