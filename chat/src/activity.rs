@@ -4,6 +4,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use core::iter;
 
 use crate::{
+    conversations::Conversation,
     id::{AccountId, ConversationId, MessageId},
     limits::{self, shrinkable},
     messages::history::MessageMeta,
@@ -109,6 +110,16 @@ impl State {
     pub(crate) fn activity_read_upto(&self, account: AccountId) -> u64 {
         let value = self.preferences.get(&(account, READ_PREFERENCE.into()));
         value.and_then(|index| index.parse().ok()).unwrap_or(0)
+    }
+
+    /// The `seq` of a conversation's last message up to [`activity_read_upto`](Self::activity_read_upto).
+    pub(crate) fn activity_read_seq(&self, account: AccountId, conversation: &Conversation) -> u64 {
+        let (posts, index) = (&conversation.posts, self.activity_read_upto(account));
+        if index == 0 {
+            0
+        } else {
+            posts.first_after(index).map_or(posts.last_seq(), |it| it.seq - 1)
+        }
     }
 
     pub(crate) fn mention_before(

@@ -76,6 +76,7 @@ impl State {
             guest_ends: _,
             uncertain_times: _,
             uptime: _,
+            cleanup: _,
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();

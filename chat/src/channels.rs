@@ -179,7 +179,8 @@ impl State {
             return Some(Event::ChannelDeleted { index, conversation: id, private: true });
         }
         if was_member && !self.conversation_known(id).is_readable() {
-            self.remove_files_in(entry, id, None);
+            self.forget_previews(id, 0..=u64::MAX, None);
+            self.discard_attachments(id);
             self.erasure.record_deletion(entry.time_us);
         }
         was_member.then_some(Event::Member {

@@ -26,7 +26,7 @@ use core::fmt;
 use postcard::{BufferFull, DeserializerError, UnexpectedEnd, ser_flavors::Flavor};
 use serde::{Deserialize, Serialize};
 
-use self::class::{Class, ERASES, NONE, RESERVE};
+use self::class::{Class, ERASES, NONE, QUICK, RESERVE};
 pub use self::{
     account_action::AccountAction, action::Action, bot_action::BotAction,
     image_action::ImageAction, message_action::MessageAction, system_action::SystemAction,
@@ -125,7 +125,7 @@ impl Body {
             // A reset replaces the password hash.
             Self::Reset(_) => Class(LEVEL_4, RESERVE | ERASES),
             Self::Tick(_) => Class(LEVEL_4, RESERVE),
-            Self::FileChunk(_) => Class(LEVEL_6, NONE),
+            Self::FileChunk(_) => Class(LEVEL_6, QUICK),
             Self::FileTick(_) => Class(LEVEL_6, RESERVE),
             Self::DeviceSignIn(it) => match it.sign_in {
                 SignIn::Register(_) => Class(LEVEL_9, NONE),
@@ -275,6 +275,12 @@ impl Command {
     #[must_use]
     pub fn may_use_reserve(&self) -> bool {
         self.body().class().has(RESERVE)
+    }
+
+    /// Whether applying the command takes little time in any state.
+    #[must_use]
+    pub fn is_quick(&self) -> bool {
+        self.body().class().has(QUICK)
     }
 
     /// The names of its outermost variants, such as `Team::OpenGroup`. They contain no user's text.

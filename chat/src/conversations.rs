@@ -181,8 +181,7 @@ impl Conversation {
 
     /// Deletes a message that `account` wrote. Returns false if it was already deleted.
     pub(crate) fn delete_own(&mut self, account: AccountId, post: Post) -> bool {
-        let changed = self.posts.delete(post);
-        self.annotations.forget(post.seq);
+        let changed = self.delete(post);
         if let Some(member) = self.members.get_mut(&account)
             && changed
             && post.seq > member.read_upto
@@ -192,11 +191,22 @@ impl Conversation {
         changed
     }
 
-    /// Deletes all messages of a former member.
-    pub(crate) fn delete_by(&mut self, author: u32, wrote: Authorship) {
-        for seq in self.posts.delete_by(author, wrote) {
-            self.annotations.forget(seq);
-        }
+    /// Like [`delete_own`](Self::delete_own), for the message of a former member.
+    pub(crate) fn delete(&mut self, post: Post) -> bool {
+        self.annotations.forget(post.seq);
+        self.posts.delete(post)
+    }
+
+    /// Shows a former member's messages up to `upto` as deleted.
+    pub(crate) fn set_erased(&mut self, author: u32, upto: u64) {
+        self.posts.erased.set(author, upto);
+        self.annotations.threads.erased.set(author, upto);
+    }
+
+    /// The pinned messages, by ascending `seq`.
+    pub(crate) fn pins(&self) -> impl Iterator<Item = Post> {
+        let posts = self.annotations.pins.keys().filter_map(|seq| self.posts.get(*seq));
+        posts.filter(|post| post.text.is_some())
     }
 
     /// Advances a member's read marker to `upto`, at most to the last message. Returns the new marker and whether

@@ -15,7 +15,7 @@ mod link_images;
 pub(crate) mod query;
 
 use alloc::{string::String, sync::Arc};
-use core::{iter, ops::Bound};
+use core::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
@@ -179,6 +179,10 @@ impl Files {
         self.all.iter().map(|(id, file)| (*id, &**file))
     }
 
+    pub(crate) fn next_after(&self, id: FileId) -> Option<(FileId, &File)> {
+        self.all.after(Bound::Excluded(&id)).next().map(|(id, file)| (*id, &**file))
+    }
+
     /// An account's files that are not attached to a message.
     pub(crate) fn uploads_of(&self, account: AccountId) -> impl Iterator<Item = FileId> {
         let own = self.uploads.after(Bound::Included(&(account, FileId::default())));
@@ -267,10 +271,5 @@ impl Files {
         } else if before != after {
             self.used.insert(by, used);
         }
-    }
-
-    /// The log entries that hold file data, with their uploaders.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
-        self.iter().flat_map(|(_, file)| file.entries().zip(iter::repeat(file.by)))
     }
 }

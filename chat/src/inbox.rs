@@ -203,11 +203,12 @@ impl State {
 
     /// Counts the unread messages that are thread-only replies.
     fn unread_thread_only(&self, account: AccountId, membership: Membership<'_>) -> u64 {
-        let thread_only = &membership.conversation.annotations.threads.thread_only;
+        let Membership { conversation, member, .. } = membership;
+        let threads = &conversation.annotations.threads;
         let hidden = self.hidden_unread(account, membership);
-        let hidden: u64 = hidden.map(|seq| u64::from(thread_only.is_undeleted(seq))).sum();
-        let ordinal = self.account_known(account).ordinal;
-        thread_only.count_by_others(ordinal, membership.member.read_upto) - hidden
+        let hidden = hidden.filter(|seq| !conversation.posts.is_erased(*seq));
+        threads.count_thread_only(self.account_known(account).ordinal, member.read_upto)
+            - threads.thread_only.count_among(hidden)
     }
 
     /// The messages after the read marker that the account has hidden.

@@ -18,6 +18,7 @@
 //! - `apply` is total: any command in any state gives an outcome, possibly a rejection, and never panics. Only a
 //!   gap in the indexes, which is a bug in the caller, is asserted.
 //! - A request id takes effect at most once per account (see [`request`]).
+//! - An entry's work has a named limit. A larger deletion is finished by [later entries](cleanup).
 //! - Log time increases strictly with every command, and a conversation's `seq` has no gaps.
 //! - The state holds no message bodies. A body is stored only in the log, at the index that is the message's id.
 //!   Commands never contain plaintext passwords or tokens.
@@ -25,7 +26,7 @@
 #![no_std]
 
 extern crate alloc;
-#[cfg(test)]
+#[cfg(any(test, feature = "small-limits"))]
 extern crate std;
 
 // The frame that all features share.
@@ -56,6 +57,7 @@ mod backup;
 pub mod bots;
 pub mod calls;
 pub mod channels;
+pub mod cleanup;
 mod closed_dms;
 pub mod conversations;
 pub mod delivery;
@@ -115,6 +117,7 @@ pub mod normalize;
 mod packed_set;
 mod persistent_map;
 mod seq_index;
+pub mod steps;
 
 #[cfg(test)]
 mod tests;
@@ -136,8 +139,8 @@ pub use id::{AccountId, ConversationId, FileId, InviteId, MessageId, SessionId, 
 pub use inbox::{InboxItem, InboxPage};
 pub use invites::InviteView;
 pub use messages::{
-    Content, DELETED_USER, Details, History, MessageFilter, MessageMeta, MessageScan, MessageView,
-    Posting, ScannedMessage, Window,
+    Backlog, Content, DELETED_USER, Details, History, MessageFilter, MessageMeta, MessageScan,
+    MessageView, Posting, ScannedMessage, Window,
 };
 pub use name::Name;
 pub use outcome::{Accepted, AffectedAccounts, Applied, Change, CommandResponse, Event, Outcome};

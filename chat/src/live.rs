@@ -15,7 +15,13 @@ impl State {
 
     /// Those of [`live`](Self::live) that hold the content of files, thumbnails and images.
     pub fn live_files(&self) -> impl Iterator<Item = u64> {
-        self.files.entries().chain(self.images.entries()).map(|(index, _)| index)
+        self.file_entries().chain(self.images.entries()).map(|(index, _)| index)
+    }
+
+    /// The entries that hold the content of files, with their uploaders.
+    fn file_entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
+        let files = self.files.iter().filter(|(_, file)| !self.is_garbage(file));
+        files.flat_map(|(_, file)| file.entries().map(|index| (index, file.by)))
     }
 
     /// The others of [`live`](Self::live).
@@ -38,10 +44,9 @@ impl State {
     pub fn texts_after(&self, index: u64) -> impl Iterator<Item = u64> {
         let retained =
             self.conversations.values().filter(|conversation| conversation.is_retained());
-        let chunks = retained.flat_map(|conversation| conversation.posts.chunks(0, u64::MAX));
-        let newer = chunks.filter(move |(_, chunk)| *chunk.texts().end() > index);
-        let posts = newer.flat_map(|(first, chunk)| chunk.posts(first));
-        posts.filter_map(move |post| post.text.filter(|text| *text > index))
+        let posts = retained
+            .flat_map(move |it| it.posts.with_bodies_in(index.saturating_add(1)..=u64::MAX));
+        posts.filter_map(|post| post.text)
     }
 
     /// Describes the content of a live entry for an admin. It names no conversation, which the admin may not know.
@@ -64,10 +69,10 @@ impl State {
         } else if let Some((_, account)) = self.scheduled.entries().find(|(at, _)| *at == index) {
             return Some(format!("a scheduled message by @{}", by(account)));
         }
-        let chunks = self.conversations.values().flat_map(|it| it.posts.chunks(0, u64::MAX));
-        let near = chunks.filter(|(_, chunk)| chunk.texts().contains(&index));
-        let post =
-            near.flat_map(|(first, chunk)| chunk.posts(first)).find(|it| it.text == Some(index))?;
+        let post = self
+            .conversations
+            .values()
+            .find_map(|it| it.posts.with_bodies_in(index..=index).next())?;
         Some(format!("message {} by @{}", post.index, by(self.accounts.author(post.author)?)))
     }
 
@@ -78,7 +83,7 @@ impl State {
         let posts = retained.flat_map(|conversation| conversation.posts.after(0));
         let texts = posts.filter_map(|post| Some((post.text?, self.accounts.author(post.author)?)));
         texts
-            .chain(self.files.entries())
+            .chain(self.file_entries())
             .chain(self.images.entries())
             .chain(self.scheduled.entries())
     }

@@ -1,13 +1,13 @@
 //! Mentions: the accounts that a message notifies. The proposing node finds them in the body; the fold parses no text.
 
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
-use core::{cell::LazyCell, ops::Bound};
+use core::ops::Bound;
 
 use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId},
     inbox::Membership,
-    limits::{LEVEL_9, LEVEL_14},
+    limits::{LEVEL_9, LEVEL_14, LEVEL_19, shrinkable},
     outcome::{CommandResponse, Event},
     packed_set::{PackedSet, narrow},
     persistent_map::Map,
@@ -19,6 +19,8 @@ use crate::{
 
 /// Individual mentions per message.
 pub const MENTIONS_MAX: usize = 50;
+/// From [`LEVEL_19`] on, a reply mentions only those participants who wrote the root or one of this many latest replies.
+pub const PARTICIPANT_REPLIES_MAX: usize = shrinkable(1_000);
 
 /// Listed among the mentions of a message whose only mention of everyone is `@here`. No account has this id.
 pub const HERE: AccountId = AccountId(u64::MAX);
@@ -64,11 +66,19 @@ impl Mentions {
         self.groups.contains_key(&(seq, HERE)) && !self.contains(seq, ordinal)
     }
 
-    /// The messages after `seq` that mention the account or everyone, each once and in no particular order.
-    fn after(&self, ordinal: u32, seq: u64) -> impl Iterator<Item = u64> {
-        let everyone = self.by_ordinal.after(EVERYONE, seq);
-        let only_everyone = everyone.filter(move |seq| !self.contains(*seq, ordinal));
-        self.by_ordinal.after(ordinal, seq).chain(only_everyone)
+    /// Selects those of the ascending `seqs` that mention the account by name.
+    pub(crate) fn naming(
+        &self,
+        ordinal: u32,
+        seqs: impl Iterator<Item = u64>,
+    ) -> impl Iterator<Item = u64> {
+        let mut next = 0;
+        seqs.filter(move |&seq| {
+            if next < seq {
+                next = self.by_ordinal.after(ordinal, seq - 1).next().unwrap_or(u64::MAX);
+            }
+            next == seq
+        })
     }
 
     /// The last message before `seq` that mentions the account or everyone.
@@ -196,14 +206,21 @@ impl State {
             .annotations
             .mentions
             .is_only_here(seq, self.account_known(account).ordinal)
-            && self.preference(account, format!("notify:{id}")) == Some("none")
+            && self.is_muted(account, id)
+    }
+
+    fn is_muted(&self, account: AccountId, id: ConversationId) -> bool {
+        self.preference(account, format!("notify:{id}")) == Some("none")
     }
 
     /// Adds the members who wrote in a thread to `people`, up to [`MENTIONS_MAX`].
     fn add_participants(&self, id: ConversationId, root: u64, people: &mut Vec<u32>) {
         let conversation = self.conversation_known(id);
         let root_post = conversation.posts.get(root).filter(|post| post.text.is_some());
-        let repliers = conversation.annotations.threads.replies(root).map(|(_, ordinal)| ordinal);
+        let threads = &conversation.annotations.threads;
+        let too_old = threads.replies_before(root, u64::MAX).nth(PARTICIPANT_REPLIES_MAX);
+        let after = too_old.filter(|_| self.level >= LEVEL_19).map_or(0, |(seq, _)| seq);
+        let repliers = threads.replies_after(root, after).map(|(_, ordinal)| ordinal);
         for ordinal in root_post.into_iter().map(|post| post.author).chain(repliers) {
             if people.len() >= MENTIONS_MAX {
                 break;
@@ -222,24 +239,32 @@ impl State {
         Membership { id, conversation, member }: Membership<'_>,
     ) -> (u64, u64) {
         let (reader, annotations) = (self.account_known(account), &conversation.annotations);
-        let cleared = LazyCell::new(|| self.activity_read_upto(account));
-        let is_new = |seq| {
-            conversation
-                .posts
-                .get(seq)
-                .is_some_and(|post| post.author != reader.ordinal && post.index > *cleared)
-        };
-        let (mut total, mut collapsed) = (0, 0);
-        for seq in annotations.mentions.after(reader.ordinal, member.read_upto) {
-            if !reader.hidden.contains_key(&(id, seq))
-                && is_new(seq)
-                && !self.is_muted_here(account, id, seq)
-            {
-                total += 1;
-                collapsed += u64::from(!annotations.threads.thread_only.contains(seq));
-            }
+        let (Mentions { by_ordinal, groups, .. }, posts) =
+            (&annotations.mentions, &conversation.posts);
+        if annotations.mentions.last_before(reader.ordinal, u64::MAX) <= Some(member.read_upto) {
+            return (0, 0);
         }
-        (total, collapsed)
+        let after = member.read_upto.max(self.activity_read_seq(account, conversation));
+        let is_muted = self.is_muted(account, id);
+        // Nobody is mentioned by name in their own message, so only these need their authors.
+        let everyone = || by_ordinal.after(EVERYONE, after);
+        let by_others = everyone().zip(posts.authors(everyone())).filter_map(|(seq, author)| {
+            let is_muted_here = is_muted && groups.contains_key(&(seq, HERE));
+            let is_named = annotations.mentions.contains(seq, reader.ordinal);
+            (author != Some(Some(reader.ordinal)) && !is_muted_here && !is_named).then_some(seq)
+        });
+        let has_hidden = reader
+            .hidden
+            .after(Bound::Excluded(&(id, after)))
+            .next()
+            .is_some_and(|it| it.0.0 == id);
+        let is_readable = |seq: &u64| {
+            !((has_hidden && reader.hidden.contains_key(&(id, *seq))) || posts.is_erased(*seq))
+        };
+        let mut total = 0;
+        let all = by_ordinal.after(reader.ordinal, after).chain(by_others).filter(is_readable);
+        let thread_only = annotations.threads.thread_only.count_among(all.inspect(|_| total += 1));
+        (total, total - thread_only)
     }
 
     fn is_notified(&self, account: AccountId, id: ConversationId) -> bool {

@@ -1,7 +1,9 @@
 //! Messages: sending, editing, deleting and hiding them.
 
+mod backlog;
 pub(crate) mod body;
 pub(crate) mod details;
+pub(crate) mod erased;
 pub(crate) mod history;
 pub(crate) mod packed;
 pub(crate) mod scan;
@@ -12,6 +14,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
+    backlog::Backlog,
     details::Details,
     history::{Content, DELETED_USER, History, MessageMeta, MessageView, UNREADABLE_TEXT, Window},
     scan::{MessageFilter, MessageScan, ScannedMessage},

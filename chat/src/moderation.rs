@@ -70,9 +70,15 @@ impl State {
         conversation: &Conversation,
         select: impl Fn(AccountId) -> bool,
     ) -> Option<AccountId> {
-        let members = conversation.members.iter().map(|(id, member)| (member.joined, *id));
-        let people = members.filter(|(_, id)| self.can_moderate(*id) && select(*id));
-        people.min().map(|(_, id)| id)
+        let mut first = None;
+        for (&id, member) in conversation.members.iter() {
+            // The comparison comes first, because it rules out nearly everybody without a lookup.
+            let is_earlier = first.is_none_or(|first| (member.joined, id) < first);
+            if is_earlier && self.can_moderate(id) && select(id) {
+                first = Some((member.joined, id));
+            }
+        }
+        first.map(|(_, id)| id)
     }
 
     pub(crate) fn remove_member(

@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 use core::{fmt, mem, ops::Bound};
 
-use crate::{messages::packed::put, persistent_map::Map};
+use crate::{messages::packed::put, persistent_map::Map, steps::step};
 
 /// The size at which a chunk is full. A lookup decodes half a chunk on average.
 const CHUNK_BYTES: usize = 112;
@@ -54,6 +54,13 @@ impl<const N: usize> PackedSet<N> {
 
     pub(crate) fn contains(&self, row: [u64; N]) -> bool {
         self.from(row).next() == Some(row)
+    }
+
+    /// The rows before `end`, descending.
+    pub(crate) fn before(&self, end: [u64; N]) -> impl Iterator<Item = [u64; N]> {
+        self.chunks.before(&end).rev().flat_map(move |chunk| {
+            Vec::from_iter(Rows::of(chunk).take_while(|row| *row < end)).into_iter().rev()
+        })
     }
 
     pub(crate) fn last_before(&self, end: [u64; N]) -> Option<[u64; N]> {
@@ -161,6 +168,7 @@ impl<const N: usize> Iterator for Rows<'_, N> {
     type Item = [u64; N];
 
     fn next(&mut self) -> Option<[u64; N]> {
+        step();
         if mem::take(&mut self.is_at_start) {
             return Some(self.row);
         }
@@ -226,6 +234,7 @@ mod tests {
                     prop_assert_eq!(set.insert(row), model.insert(row));
                 }
                 prop_assert!(set.from(row).take(3).eq(model.range(row..).take(3).copied()));
+                prop_assert!(set.before(row).take(40).eq(model.range(..row).rev().take(40).copied()));
                 prop_assert_eq!(set.last_before(row), model.range(..row).next_back().copied());
             }
             prop_assert!(set.iter().eq(model));

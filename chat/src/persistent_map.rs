@@ -19,6 +19,8 @@
 use alloc::{sync::Arc, vec::Vec};
 use core::{borrow::Borrow, fmt, mem, ops::Bound, slice};
 
+use crate::steps::step;
+
 /// Entries of a full leaf.
 const LEAF_MAX: usize = 32;
 /// The step of the first search pass in a leaf: about the square root of [`LEAF_MAX`].
@@ -241,6 +243,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
+        step();
         self.others.partition_point(|leaf| leaf.end.borrow() <= key)
     }
 
@@ -256,6 +259,7 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
     type Item = (&'a K, &'a V);
 
     fn next(&mut self) -> Option<Self::Item> {
+        step();
         if self.front.len() == 0
             && let Some(leaf) = self.between.next()
         {
@@ -269,6 +273,7 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
 
 impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
     fn next_back(&mut self) -> Option<Self::Item> {
+        step();
         if self.back.len() == 0
             && let Some(leaf) = self.between.next_back()
         {

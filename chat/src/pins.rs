@@ -47,17 +47,14 @@ impl State {
     pub fn pins(&self, reader: AccountId, to: &Target) -> Result<Vec<MessageMeta>, Rejection> {
         let Some(id) = self.resolve(reader, to)? else { return Ok(Vec::new()) };
         let conversation = self.visible_conversation(reader, id)?;
-        let pins = conversation.annotations.pins.keys();
-        Ok(pins.filter_map(|seq| self.message_at(reader, id, *seq)).collect())
+        Ok(conversation.pins().filter_map(|post| self.message_at(reader, id, post.seq)).collect())
     }
 
     /// The ids of a conversation's pinned messages. Does not check permissions.
     #[must_use]
     pub fn pinned(&self, id: ConversationId) -> Vec<MessageId> {
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
-        let pins = conversation.annotations.pins.keys();
-        let posts = pins.filter_map(|seq| conversation.posts.get(*seq));
-        posts.map(|post| MessageId(post.index)).collect()
+        conversation.pins().map(|post| MessageId(post.index)).collect()
     }
 }
 

@@ -98,6 +98,7 @@ impl State {
             undo: _,
             email: _,
             directory_entries: _,
+            cleanup: _,
         } = self;
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)

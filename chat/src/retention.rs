@@ -205,7 +205,10 @@ impl State {
         for post in &expired {
             if let Some(author) = self.accounts.author(post.author) {
                 self.remove_files_of(entry, id, post.seq);
-                is_changed |= self.conversation_known_mut(id).delete_own(author, *post);
+                if self.conversation_known_mut(id).delete_own(author, *post) {
+                    self.uncount_former_own(id, author, post.seq);
+                    is_changed = true;
+                }
             }
         }
         if let Some(last) = expired.last() {

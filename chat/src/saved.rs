@@ -80,13 +80,10 @@ impl State {
         limit: usize,
     ) -> Result<Vec<MessageMeta>, Rejection> {
         let limit = limits::page(limit)?;
-        let older = |message: &MessageId| before.is_none_or(|before| *message < before);
-        let own = self.saved_by(account).take_while(|(message, _)| older(message));
-        let mut found: Vec<MessageMeta> =
-            own.filter_map(|(message, id)| self.saved_message(account, message, id)).collect();
-        found.reverse();
-        found.truncate(limit);
-        Ok(found)
+        let older = self.saved.before(&(account, before.unwrap_or(MessageId(u64::MAX)))).rev();
+        let own = older.take_while(|((of, _), _)| *of == account);
+        let found = own.filter_map(|((_, message), id)| self.saved_message(account, *message, *id));
+        Ok(found.take(limit).collect())
     }
 
     /// Looks up a saved message, if the reader can still read it.

@@ -22,6 +22,7 @@ use crate::{
     calls, channels,
     channels::{deletion::Tombstones, quota::Quotas},
     checkpoint::section::Section,
+    cleanup::{self, Cleanup},
     closed_dms,
     conversations::Conversation,
     delivery::{self, StreamId},
@@ -167,6 +168,7 @@ pub struct State {
     pub(crate) offsite: Arc<offsite::Offsite>,
     pub(crate) directory_entries: Map<AccountId, sso::directory_entry::StoredEntry>,
     pub(crate) reset_notices: ResetNotices,
+    pub(crate) cleanup: Cleanup,
 }
 
 impl State {
@@ -232,6 +234,7 @@ impl State {
             offsite: Arc::default(),
             directory_entries: Map::new(),
             reset_notices: ResetNotices::default(),
+            cleanup: Cleanup::default(),
         }
     }
 
@@ -306,7 +309,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
-            highest_node_id offsite directory_entries reset_notices
+            highest_node_id offsite directory_entries reset_notices cleanup
         }
     }
 
@@ -348,7 +351,7 @@ pub(crate) struct AnnotationData {
     pub(crate) by_assistant: PackedSet<1>,
 }
 
-static NO_ANNOTATIONS: AnnotationData = AnnotationData {
+pub(crate) static NO_ANNOTATIONS: AnnotationData = AnnotationData {
     reactions: Reactions::new(),
     mentions: Mentions::new(),
     threads: Threads::new(),
@@ -518,4 +521,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     reset_notices::ENDED_TOKENS,
     email::checkpoint::INVITED_ADDRESSES,
     sso::recheck::OLD_TOKENS_ISSUER,
+    cleanup::ERASURES,
+    cleanup::FILE_CURSOR,
+    cleanup::ORPHANED_FILES,
 ];

@@ -14,6 +14,7 @@ mod bots;
 mod capacity;
 mod channel_deletion;
 mod checkpoint;
+mod cleanup;
 mod clocks;
 mod closed_dms;
 mod components;

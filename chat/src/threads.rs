@@ -4,7 +4,6 @@ pub(crate) mod collapsed;
 pub(crate) mod follows;
 
 use alloc::vec::Vec;
-use core::{iter, ops::Range};
 
 use self::collapsed::ThreadOnly;
 pub use self::follows::{FOLLOWS_MAX, FollowedThread, ThreadFilter, ThreadStatus};
@@ -13,7 +12,10 @@ use crate::{
     command::Target,
     id::{AccountId, ConversationId},
     limits,
-    messages::history::{History, Window},
+    messages::{
+        erased::ErasedAuthors,
+        history::{History, Window},
+    },
     packed_set::{PackedSet, narrow},
     persistent_map::Map,
     rejection::Rejection,
@@ -37,6 +39,8 @@ pub(crate) struct Threads {
     /// Those of the long threads, by root.
     summaries: Map<u64, Summary>,
     pub(crate) thread_only: ThreadOnly,
+    /// The authors whose replies are stored, but no longer returned.
+    pub(crate) erased: ErasedAuthors,
 }
 
 /// A summary of a thread's undeleted replies. It is derived from them, and rebuilt when a checkpoint is read.
@@ -49,6 +53,27 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
+    fn of(replies: impl Iterator<Item = (u64, u32)>) -> Self {
+        let mut summary = Self::default();
+        replies.for_each(|(seq, author)| summary.push(seq, author));
+        summary
+    }
+
+    /// Frees the slot of a deleted reply.
+    fn without(mut self, seq: u64) -> Self {
+        self.latest = self.latest.map(|it| if it.0 == seq { (0, 0) } else { it });
+        self.latest.sort_unstable_by(|one, other| other.cmp(one));
+        self
+    }
+
+    /// Fills the free slot from the replies before the deleted one, newest first.
+    fn refilled(mut self, mut older: impl Iterator<Item = (u64, u32)>) -> Self {
+        let next = older.find(|(_, author)| self.repliers().all(|known| known != *author));
+        self.latest[REPLIERS_MAX - 1] = next.unwrap_or_default();
+        self.latest.sort_unstable_by(|one, other| other.cmp(one));
+        self
+    }
+
     /// The `seq` of the last reply.
     pub(crate) fn last(&self) -> Option<u64> {
         Some(self.latest[0].0).filter(|seq| *seq > 0)
@@ -75,6 +100,7 @@ impl Threads {
             replies: PackedSet::new(),
             summaries: Map::new(),
             thread_only: ThreadOnly::new(),
+            erased: ErasedAuthors::new(),
         }
     }
 
@@ -90,26 +116,62 @@ impl Threads {
 
     /// A thread's replies after `seq`, with their author ordinals.
     pub(crate) fn replies_after(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
-        let replies =
-            self.replies.group_from([root, seq.saturating_sub(root).saturating_add(1), 0]);
-        replies.map(|[root, distance, author]| (root + distance, narrow(author)))
+        self.stored_after(root, seq).filter(|&(seq, author)| !self.erased.covers(author, seq))
+    }
+
+    /// A thread's replies before `seq`, newest first, with their author ordinals.
+    pub(crate) fn replies_before(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
+        self.stored_before(root, seq).filter(|&(seq, author)| !self.erased.covers(author, seq))
+    }
+
+    fn stored_after(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
+        let first = [root, seq.saturating_sub(root).saturating_add(1), 0];
+        self.replies.group_from(first).map(reply_of)
+    }
+
+    fn stored_before(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
+        let rows = self.replies.before([root, seq.saturating_sub(root), 0]);
+        rows.take_while(move |&[of, distance, _]| of == root && distance > 0).map(reply_of)
+    }
+
+    /// Whether `root` has ever had a reply.
+    pub(crate) fn exists(&self, root: u64) -> bool {
+        self.replies.contains([root, 0, 0])
     }
 
     /// A thread's summary, or `None` if `root` never had a reply.
     pub(crate) fn summary(&self, root: u64) -> Option<Summary> {
+        if self.erased.is_empty() {
+            self.stored_summary(root)
+        } else {
+            self.exists(root).then(|| Summary::of(self.replies(root)))
+        }
+    }
+
+    fn stored_summary(&self, root: u64) -> Option<Summary> {
         self.summaries.get(&root).copied().or_else(|| self.compute_summary(root))
     }
 
     fn compute_summary(&self, root: u64) -> Option<Summary> {
-        let (mut rows, mut summary) = (self.replies.group_from([root, 0, 0]), Summary::default());
-        rows.next()?;
-        rows.for_each(|[_, distance, author]| summary.push(root + distance, narrow(author)));
-        Some(summary)
+        let mut rows = self.replies.group_from([root, 0, 0]);
+        rows.next().map(|_| Summary::of(rows.map(reply_of)))
     }
 
     /// The `seq` of a thread's last undeleted reply, or else of its root.
     pub(crate) fn last_seq(&self, root: u64) -> u64 {
-        self.summary(root).and_then(|summary| summary.last()).unwrap_or(root)
+        let last = self.replies.last_before([root, u64::MAX, 0]).filter(|row| row[0] == root);
+        match last.map(reply_of) {
+            Some((seq, author)) if self.erased.covers(author, seq) => {
+                self.replies_before(root, seq).next().map_or(root, |(seq, _)| seq)
+            }
+            last => last.map_or(root, |(seq, _)| seq),
+        }
+    }
+
+    /// Counts the undeleted thread-only replies after `seq` that `reader` did not write.
+    pub(crate) fn count_thread_only(&self, reader: u32, seq: u64) -> u64 {
+        let erased = self.erased.iter().map(|(by, last)| self.thread_only.count_by(by, seq, last));
+        self.thread_only.count_by_others(reader, seq) - erased.sum::<u64>()
     }
 
     /// Adds a reply, and returns the root of its thread.
@@ -124,7 +186,7 @@ impl Threads {
         if self.root_of(seq).is_some() {
             return false;
         }
-        let mut summary = self.summary(root).unwrap_or_else(|| {
+        let mut summary = self.stored_summary(root).unwrap_or_else(|| {
             self.replies.insert([root, 0, 0]);
             Summary::default()
         });
@@ -145,7 +207,7 @@ impl Threads {
 
     pub(crate) fn forget(&mut self, seq: u64) {
         let Some(root) = self.root_of(seq) else { return };
-        let reply = self.replies_after(root, seq - 1).next().filter(|(found, _)| *found == seq);
+        let reply = self.stored_after(root, seq - 1).next().filter(|(found, _)| *found == seq);
         let Some((_, author)) = reply else { return };
         self.replies.remove([root, seq - root, author.into()]);
         self.thread_only.forget(seq, author);
@@ -154,9 +216,15 @@ impl Threads {
         if summary.replies < STORED_SUMMARY_REPLIES {
             self.summaries.remove(&root);
         } else if summary.latest.contains(&(seq, author)) {
-            self.summaries.insert(root, self.compute_summary(root).unwrap_or_default());
+            let summary = summary.without(seq);
+            let summary = summary.refilled(self.stored_before(root, seq));
+            self.summaries.insert(root, summary);
         }
     }
+}
+
+fn reply_of([root, distance, author]: [u64; 3]) -> (u64, u32) {
+    (root + distance, narrow(author))
 }
 
 /// The position and size of a page of a thread.
@@ -204,32 +272,15 @@ impl State {
         if conversation.posts.get(first).is_none() {
             return Err(Rejection::NoSuchMessage);
         }
-        let replies = threads.replies(first).map(|(seq, _)| seq);
-        let all: Vec<u64> = iter::once(first).chain(replies).collect();
-        let page = page_range(&all, window, limit);
-        let shown = all.get(page.clone()).unwrap_or_default();
-        Ok(History {
-            items: shown.iter().filter_map(|seq| self.message_at(reader, id, *seq)).collect(),
-            first: shown.first().copied().unwrap_or_default(),
-            last: shown.last().copied().unwrap_or_default(),
-            more_before: page.start > 0,
-            more_after: page.end < all.len(),
-        })
-    }
-}
-
-/// The range of the sorted `all` that `window` selects.
-fn page_range(all: &[u64], window: Window, limit: usize) -> Range<usize> {
-    let before = |end: usize| end.saturating_sub(limit)..end;
-    let from = |start: usize| start..all.len().min(start + limit);
-    match window {
-        Window::Newest => before(all.len()),
-        Window::Before(seq) => before(all.partition_point(|known| *known < seq)),
-        Window::After(seq) => from(all.partition_point(|known| *known <= seq)),
-        Window::Around(seq) => {
-            let middle = all.partition_point(|known| *known < seq);
-            from(middle.saturating_sub(limit / 2).min(all.len().saturating_sub(limit)))
-        }
+        let older = |split| {
+            let replies = threads.replies_before(first, split).map(|(seq, _)| seq);
+            replies.chain((first < split).then_some(first))
+        };
+        let newer = |split| {
+            let replies = threads.replies_after(first, split - 1).map(|(seq, _)| seq);
+            (split <= first).then_some(first).into_iter().chain(replies)
+        };
+        Ok(self.page_of_selection((reader, id), (window, limit), older, newer))
     }
 }
 

@@ -163,7 +163,9 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let has_library = chosen.iter().any(|mutant| matches!(mutant.caught, By::Library(_)));
     let library = has_library.then(|| Scenarios::of_library(&copy)).transpose()?;
     let has_bursts = chosen.iter().any(|mutant| matches!(mutant.caught, By::Bursts(_)));
-    let generator = has_bursts.then(|| Generator::build(&copy, profile)).transpose()?;
+    let generator = has_bursts.then(|| Generator::build(&copy, profile, "")).transpose()?;
+    let has_small = chosen.iter().any(|mutant| matches!(mutant.caught, By::SmallBursts(_)));
+    let small = has_small.then(|| Generator::build(&copy, profile, "small-limits")).transpose()?;
     simulator.check()?;
     crashes.check(chosen.iter().filter_map(|mutant| mutant.crashes()))?;
     println!("All checks pass without mutants. To replay a mutant that a seed catches:");
@@ -182,6 +184,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Disputes(seeds) => simulator.only("--disputes").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
+            By::SmallBursts(seeds) => small.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
             By::Library(test) => library.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
             By::Obedient(nodes, faults) => {

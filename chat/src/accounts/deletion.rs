@@ -14,8 +14,6 @@ use crate::{
 impl State {
     /// Deletes the account: ends its sessions, leaves every conversation, and optionally deletes its messages.
     /// Messages from others stay, and the username stays taken.
-    ///
-    /// Deleting the messages scans each conversation from the account's first message to its last.
     pub(crate) fn delete_account(
         &mut self,
         entry: Entry,
@@ -60,11 +58,16 @@ impl State {
             for guest in self.guests_in(self.conversation_known(*id)).collect::<Vec<_>>() {
                 self.tombstones.add_member(entry.index, guest);
             }
-            self.remove_files_in(entry, *id, erase_messages.then_some(account));
-            if erase_messages {
-                self.conversation_known_mut(*id).delete_by(deleted.ordinal, *wrote);
+            if !self.conversation_known(*id).is_retained() {
+                self.forget_previews(*id, 0..=u64::MAX, None);
+                self.discard_attachments(*id);
+            }
+            if erase_messages && wrote.count > 0 {
+                self.forget_previews(*id, 0..=u64::MAX, Some(account));
+                self.erase_author(*id, deleted.ordinal, wrote.first);
             }
         }
+        self.clean_up(entry);
         for id in deleted.conversations.keys() {
             self.delete_if_abandoned(*id);
         }
@@ -108,6 +111,7 @@ impl State {
             conversations: _,
             files: _,
             quotas: _,
+            cleanup: _,
             // A deleted manager's bots stay, but lose their secrets with the manager's links.
             bots: _,
             webhooks: _,

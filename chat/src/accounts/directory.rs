@@ -87,10 +87,10 @@ impl State {
         after: Option<&str>,
         limit: usize,
     ) -> Result<AccountPage, Rejection> {
-        self.accounts_where(reader, pattern, after, limit, |_, _| true)
+        self.accounts_where(reader, pattern, after, limit, |_| true)
     }
 
-    /// Like [`accounts`](Self::accounts), but only those whose names satisfy `matches`.
+    /// Like [`accounts`](Self::accounts), but only those that satisfy `matches`.
     ///
     /// # Errors
     /// [`Rejection::GlobInvalid`], [`Rejection::LimitInvalid`].
@@ -100,20 +100,34 @@ impl State {
         pattern: &str,
         after: Option<&str>,
         limit: usize,
-        matches: impl Fn(AccountId, AccountName<'_>) -> bool,
+        matches: impl Fn(AccountId) -> bool,
     ) -> Result<AccountPage, Rejection> {
         // A whole former name finds its account, so that clients can follow old addresses.
         let named = self.known_user(reader, &pattern.to_ascii_lowercase());
         let glob = Glob::parse(named.map_or(pattern, |id| &self.account_known(id).name))?;
-        let view = |id| {
-            let account = self.accounts.get(id)?;
-            let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
-            let job_title = self.abouts.get(&id).map_or("", |it| it.job_title.as_str());
-            matches(id, AccountName { username: &account.name, display_name, job_title })
-                .then(|| self.known_account_for(reader, id))?
-        };
+        let view = |id| matches(id).then(|| self.known_account_for(reader, id))?;
         let (items, next) = page(&self.listed_accounts(reader), &glob, after, limit, view)?;
         Ok(AccountPage { items, next })
+    }
+
+    /// The texts by which an account is found.
+    #[must_use]
+    pub fn account_name(&self, id: AccountId) -> Option<AccountName<'_>> {
+        let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
+        let job_title = self.abouts.get(&id).map_or("", |it| it.job_title.as_str());
+        Some(AccountName { username: &self.accounts.get(id)?.name, display_name, job_title })
+    }
+
+    /// An account's role, without the cost of a whole view.
+    #[must_use]
+    pub fn role(&self, id: AccountId) -> Option<Role> {
+        self.accounts.get(id).map(|it| it.role)
+    }
+
+    /// Whether the account is suspended.
+    #[must_use]
+    pub fn is_suspended(&self, id: AccountId) -> bool {
+        self.accounts.get(id).is_some_and(|it| it.suspended)
     }
 
     fn account_view(&self, id: AccountId, account: &Account) -> AccountView {

@@ -129,23 +129,23 @@ impl State {
         }
     }
 
-    /// Removes a hidden channel. Takes time in proportion to its messages.
+    /// Removes a hidden channel.
     pub(crate) fn purge_channel(&mut self, id: ConversationId) {
+        self.discard_attachments(id);
+        self.cancel_erasures(id);
         let Some(conversation) = self.conversations.remove(&id) else {
             unreachable!("channel {id} is deleted once");
         };
         self.quotas.release_channel(id);
         self.remove_hooks_of(id);
-        let mut authors = BTreeSet::new();
-        for post in conversation.posts.after(0) {
-            if authors.insert(post.author)
-                && let Some(author) = self.accounts.author(post.author)
-            {
-                self.account_known_mut(author).wrote.remove(&id);
-            }
-        }
-        for file in conversation.annotations.files.values() {
-            self.files.remove(*file);
+        // Walk the shorter of the two lists.
+        let authors: BTreeSet<_> = if conversation.posts.last_seq() < self.accounts.len() as u64 {
+            conversation.posts.after(0).filter_map(|it| self.accounts.author(it.author)).collect()
+        } else {
+            self.accounts.iter().filter(|it| it.1.wrote.contains_key(&id)).map(|it| it.0).collect()
+        };
+        for author in authors {
+            self.account_known_mut(author).wrote.remove(&id);
         }
         self.retention.remove(&id);
         self.forget_renames(id);

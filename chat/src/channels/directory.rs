@@ -1,14 +1,13 @@
 //! Channel views, and the paginated lists of channels and members.
 
-use alloc::{borrow::ToOwned, string::String, vec::Vec};
+use alloc::{string::String, vec::Vec};
 
 use crate::{
     accounts::directory::AccountView,
     conversations::{Conversation, Kind},
-    directory::page,
+    directory::{Names, page},
     glob::Glob,
     id::{AccountId, ConversationId},
-    limits,
     rejection::Rejection,
     state::State,
 };
@@ -122,25 +121,16 @@ impl State {
         limit: usize,
     ) -> Result<MemberPage, Rejection> {
         let conversation = self.conversation_known(self.visible_channel(reader, name)?);
-        let limit = limits::page(limit)?;
-        let named = |id| Some((self.accounts.get(id)?.name.as_str(), id));
-        let mut members: Vec<_> = conversation
-            .members
-            .keys()
-            .filter_map(|&id| named(id))
-            .filter(|(name, _)| after.is_none_or(|after| *name > after))
-            .collect();
-        let has_more = members.len() > limit;
-        if has_more {
-            members.select_nth_unstable(limit);
-            members.truncate(limit);
-        }
-        members.sort_unstable();
-        let next = members.last().filter(|_| has_more).map(|(name, _)| (*name).to_owned());
-        let regular_moderators = self.moderators(conversation);
-        let view =
-            |(_, id)| Some((self.known_account_for(reader, id)?, regular_moderators.contains(&id)));
-        Ok(MemberPage { items: members.into_iter().filter_map(view).collect(), next })
+        let names = Names::among(
+            self.accounts.names(),
+            |id| conversation.members.contains_key(&id),
+            conversation.members.keys().copied(),
+            |id| Some(&self.accounts.get(id)?.name),
+        );
+        let moderators = self.moderators(conversation);
+        let view = |id| Some((self.known_account_for(reader, id)?, moderators.contains(&id)));
+        let (items, next) = page(&names, &Glob::parse("*")?, after, limit, view)?;
+        Ok(MemberPage { items, next })
     }
 
     fn channel_view(

@@ -61,6 +61,7 @@ impl State {
             Version::V2 => section::read(&mut input, &mut state, known)?,
         }
         state.files.index_uploads();
+        state.count_former_own();
         input.enter("end");
         input.end()?;
         Ok(state)

@@ -3,7 +3,7 @@
 //! Each enum of commands has one exhaustive table, `class`, with a row per variant. A row lists what is allowed or
 //! needed, so a command without flags needs a member's login session and free disk space.
 //!
-//! The fold depends on every flag but [`RESERVE`], so those are frozen once a command is released.
+//! The fold depends on every flag but [`RESERVE`] and [`QUICK`], so those are frozen once a command is released.
 
 /// A set of the flags below.
 pub(crate) type Flags = u8;
@@ -24,6 +24,8 @@ pub(crate) const UNENROLLED: Flags = 1 << 3;
 pub(crate) const ERASES: Flags = 1 << 4;
 /// Its retry makes a new token or link valid.
 pub(crate) const SECRET: Flags = 1 << 5;
+/// It is frequent and changes one message or marker, so the thread that sends the heartbeats may apply it.
+pub(crate) const QUICK: Flags = 1 << 6;
 
 /// The feature level that introduced a command, and its flags.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

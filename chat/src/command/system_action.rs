@@ -8,6 +8,7 @@ use crate::{
     acme::AcmeRecord,
     apply::Entry,
     bots::{outgoing::Attempt, sockets::SocketStep},
+    cleanup::CleanupCursor,
     command::class::{Class, ERASES, RESERVE},
     delivery::{Delivered, StreamId},
     email::{AlertTime, MailKey, MailStep},
@@ -88,6 +89,8 @@ pub enum SystemAction {
     BindOldTokens(TokenHash),
     /// Create a rescue link for this account, with this hash of its token. Only a request from a member's host does that.
     Rescue(AccountId, TokenHash),
+    /// Continue to remove what large deletions have left.
+    CleanUp(CleanupCursor),
 }
 
 impl SystemAction {
@@ -119,6 +122,7 @@ impl SystemAction {
             Self::DirectoryEntry(_) => Class(LEVEL_18, RESERVE | ERASES),
             Self::BindOldTokens(_) => Class(LEVEL_19, RESERVE),
             Self::Rescue(..) => Class(LEVEL_19, RESERVE),
+            Self::CleanUp(_) => Class(LEVEL_19, RESERVE),
         }
     }
 }
@@ -175,6 +179,7 @@ impl State {
             SystemAction::Alert(time) => self.set_alert_time(*time),
             SystemAction::BindOldTokens(issuer) => self.bind_old_tokens(*issuer),
             SystemAction::Rescue(account, token) => self.open_rescue(entry, *account, *token),
+            SystemAction::CleanUp(cursor) => self.apply_cleanup(entry, *cursor),
             SystemAction::NodeId(id) => self.record_node_id(*id),
             SystemAction::Offsite(step) => self.apply_offsite_step(entry, step),
             SystemAction::PushKey(key) => self.offer_push_key(key),

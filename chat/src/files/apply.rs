@@ -306,24 +306,4 @@ impl State {
         let files: Vec<FileId> = self.conversation_known(id).annotations.files_of(seq).collect();
         files.into_iter().for_each(|file| self.remove_file(entry, file));
     }
-
-    /// Removes `author`'s attachments from a conversation, or all attachments if it has no readers left.
-    pub(crate) fn remove_files_in(
-        &mut self,
-        entry: Entry,
-        id: ConversationId,
-        author: Option<AccountId>,
-    ) {
-        let conversation = self.conversation_known(id);
-        let is_retained = conversation.is_retained();
-        let files = conversation.annotations.files.values().copied();
-        let is_dead = |file: &FileId| {
-            !is_retained || self.files.get(*file).is_some_and(|file| Some(file.by) == author)
-        };
-        let files: Vec<FileId> = files.filter(is_dead).collect();
-        if author.is_some() || !is_retained {
-            self.forget_previews(id, 0..=u64::MAX, author.filter(|_| is_retained));
-        }
-        files.into_iter().for_each(|file| self.remove_file(entry, file));
-    }
 }

@@ -179,11 +179,10 @@ pub(crate) const ATTACHED: Section = Section {
                 let author = post.and_then(|post| state.accounts.author(post.author));
                 let mut require = policy.about((id, file));
                 require("too_many", usize::from(at) < FILES_PER_MESSAGE_MAX);
-                require("missing_message", post.is_some_and(|it| it.text.is_some()));
+                require("missing_message", conversation.posts.have_texts([seq].into_iter()));
                 require("newer_than_message", post.is_none_or(|it| file.0 < it.index));
                 require("incomplete", known.is_none_or(File::is_complete));
                 require("other_author", known.is_none_or(|it| Some(it.by) == author));
-                require("no_reader", known.is_none() || conversation.is_retained());
             }
         }
     },

@@ -134,7 +134,8 @@ impl State {
 
     /// A message's attachments, and the number that have expired.
     pub(crate) fn files_of(&self, at: &MessageMeta) -> (Vec<FileView>, u64) {
-        let Some(conversation) = self.conversations.get(&at.conversation) else {
+        let conversation = self.conversations.get(&at.conversation);
+        let Some(conversation) = conversation.filter(|it| !it.posts.is_erased(at.seq)) else {
             return (Vec::new(), 0);
         };
         let mut expired = 0;
@@ -195,7 +196,11 @@ impl State {
         self.check_permission(reader, Permission::SetFileLimits)?;
         let limit = limits::page(limit)?;
         let mut largest = BinaryHeap::with_capacity(limit);
-        for (id, file) in self.files.iter().filter(|(id, _)| !self.is_link_image(*id)) {
+        for (id, file) in self
+            .files
+            .iter()
+            .filter(|(id, file)| !self.is_link_image(*id) && !self.is_garbage(file))
+        {
             let rank = (Reverse(file.stored_bytes()), id);
             if largest.len() < limit {
                 largest.push(rank);

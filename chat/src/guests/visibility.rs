@@ -4,15 +4,12 @@
 //! and of the people in those. To a guest, anything else does not exist. The messages of a readable conversation keep
 //! the names of their authors, also after those have left it.
 
-use alloc::{borrow::Cow, collections::BTreeSet};
-
 use crate::{
     accounts::AccountView,
     conversations::{Conversation, Kind},
+    directory::Names,
     id::{AccountId, ConversationId},
-    name::Name,
     outcome::Event,
-    persistent_map::Map,
     rejection::Rejection,
     state::State,
 };
@@ -78,29 +75,41 @@ impl State {
         Some(view)
     }
 
-    /// The accounts to list for `reader`. A guest gets an index of their own, because a page's cursor is a name.
-    pub(crate) fn listed_accounts(&self, reader: AccountId) -> Cow<'_, Map<Name, AccountId>> {
-        if !self.is_guest(reader) {
-            return Cow::Borrowed(self.accounts.names());
+    /// The accounts to list for `reader`. A page's cursor is a name, so a guest's list must not have others.
+    pub(crate) fn listed_accounts(
+        &self,
+        reader: AccountId,
+    ) -> Names<'_, AccountId, impl Fn(AccountId) -> bool> {
+        let (all, is_guest) = (self.accounts.names(), self.is_guest(reader));
+        let is_known = move |id| !is_guest || self.knows(reader, id);
+        if !is_guest {
+            return Names::filtered(all, is_known);
         }
-        let mut known = BTreeSet::from([reader]);
-        for id in self.account_known(reader).conversations.keys() {
+        let known = self.account_known(reader).conversations.keys().flat_map(|id| {
             let conversation = self.conversation_known(*id);
-            known.extend(conversation.members.keys());
-            if let Kind::Direct(one, other) = conversation.kind {
-                known.extend([one, other]);
-            }
-        }
-        Cow::Owned(by_name(known.into_iter().map(|id| (&*self.account_known(id).name, id))))
+            let pair = if let Kind::Direct(one, other) = conversation.kind {
+                Some([one, other])
+            } else {
+                None
+            };
+            conversation.members.keys().copied().chain(pair.into_iter().flatten())
+        });
+        let known = known.filter(|id| *id != reader).chain([reader]);
+        Names::among(all, is_known, known, |id| Some(&self.accounts.get(id)?.name))
     }
 
-    /// The channels to list for `reader`, of which some may be private. A guest gets an index of their own.
-    pub(crate) fn listed_channels(&self, reader: AccountId) -> Cow<'_, Map<Name, ConversationId>> {
-        if !self.is_guest(reader) {
-            return Cow::Borrowed(&self.channels);
+    /// The channels to list for `reader`, of which some may be private. A guest's list has only their own.
+    pub(crate) fn listed_channels(
+        &self,
+        reader: AccountId,
+    ) -> Names<'_, ConversationId, impl Fn(ConversationId) -> bool> {
+        let is_guest = self.is_guest(reader);
+        let is_listed = move |id| !is_guest || self.is_member(reader, id);
+        if !is_guest {
+            return Names::filtered(&self.channels, is_listed);
         }
-        let own = self.account_known(reader).conversations.keys();
-        Cow::Owned(by_name(own.filter_map(|id| Some((&*self.channel_at(*id)?.name, *id)))))
+        let own = self.account_known(reader).conversations.keys().copied();
+        Names::among(&self.channels, is_listed, own, |id| Some(&self.channel_at(id)?.name))
     }
 
     /// The guests among the members of a conversation.
@@ -142,12 +151,4 @@ impl State {
             )
         }
     }
-}
-
-fn by_name<'a, I: Clone>(named: impl Iterator<Item = (&'a str, I)>) -> Map<Name, I> {
-    let mut map = Map::new();
-    for (name, id) in named {
-        map.insert(Name::new(name), id);
-    }
-    map
 }

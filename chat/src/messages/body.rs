@@ -34,16 +34,13 @@ impl State {
     }
 
     /// Every readable message whose body is at an index after `after` and up to `upto`, in no particular order.
-    /// This scans all messages.
     pub fn bodies(&self, after: u64, upto: u64) -> impl Iterator<Item = MessageMeta> {
         let readable =
             self.conversations.iter().filter(|(_, conversation)| conversation.is_readable());
         readable.flat_map(move |(&id, conversation)| {
-            let posts = conversation.posts.after(0);
-            let posts =
-                posts.filter(move |post| post.text.is_some_and(|at| after < at && at <= upto));
+            let posts = conversation.posts.with_bodies_in(after.saturating_add(1)..=upto);
             // No account has this id, so no message is hidden from it.
-            posts.filter_map(move |post| self.message_at(AccountId(0), id, post.seq))
+            posts.filter_map(move |post| self.for_reader(AccountId(0), id, post))
         })
     }
 

@@ -7,7 +7,7 @@ use crate::{
     files::query::FileView,
     mentions::{EVERYONE, HERE},
     messages::history::MessageMeta,
-    state::State,
+    state::{NO_ANNOTATIONS, State},
 };
 
 /// A message's reactions, mentions, thread, pin and attachments.
@@ -72,19 +72,27 @@ impl State {
         let Some(conversation) = self.conversations.get(&at.conversation) else {
             return Details::default();
         };
+        let annotations_of = |seq| {
+            if conversation.posts.is_erased(seq) {
+                &NO_ANNOTATIONS
+            } else {
+                &*conversation.annotations
+            }
+        };
+        let own = annotations_of(at.seq);
         let mut reactions: Vec<(String, Vec<String>)> = Vec::new();
-        for (emoji, ordinal) in conversation.annotations.reactions.to(at.seq) {
+        for (emoji, ordinal) in own.reactions.to(at.seq) {
             let Some(name) = self.name_by_ordinal(ordinal) else { continue };
             match reactions.last_mut().filter(|(last, _)| last == emoji) {
                 Some((_, names)) => names.push(name),
                 None => reactions.push((emoji.to_owned(), Vec::from([name]))),
             }
         }
-        let mentions = conversation.annotations.mentions.of(at.seq).filter_map(|ordinal| {
+        let mentions = own.mentions.of(at.seq).filter_map(|ordinal| {
             if ordinal == EVERYONE { Some("all".to_owned()) } else { self.name_by_ordinal(ordinal) }
         });
         let mentions: Vec<String> = mentions.collect();
-        let groups = conversation.annotations.mentions.groups_of(at.seq).filter_map(|group| {
+        let groups = own.mentions.groups_of(at.seq).filter_map(|group| {
             if group == HERE { Some("here".to_owned()) } else { self.user_groups.name(group) }
         });
         let threads = &conversation.annotations.threads;
@@ -94,8 +102,7 @@ impl State {
         let post = |seq: Option<u64>| conversation.posts.get(seq?);
         let is_first = |root: &u64| threads.replies(*root).next().is_some_and(|it| it.0 == at.seq);
         let root_mentions = thread.filter(is_first).into_iter();
-        let root_mentions =
-            root_mentions.flat_map(|root| conversation.annotations.mentions.of(root));
+        let root_mentions = root_mentions.flat_map(|root| annotations_of(root).mentions.of(root));
         let by_name = root_mentions.filter(|ordinal| *ordinal != EVERYONE);
         Details {
             bot: self.is_bot(at.author),
@@ -123,7 +130,7 @@ impl State {
             thread_author: post(thread).and_then(|root| self.name_by_ordinal(root.author)),
             thread_mentions: by_name.filter_map(|it| self.name_by_ordinal(it)).collect(),
             thread_only: threads.thread_only.contains(at.seq),
-            pinned: conversation.annotations.pins.contains_key(&at.seq),
+            pinned: own.pins.contains_key(&at.seq),
         }
     }
 

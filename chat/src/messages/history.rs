@@ -1,7 +1,7 @@
-//! Message history: pagination, single messages, and catch-up for subscribers. Bodies are stored in the log, so
+//! Message history: pagination and single messages. Bodies are stored in the log, so
 //! these queries return the index of the entry to read.
 
-use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::{borrow::ToOwned, boxed::Box, format, string::String, vec::Vec};
 
 use crate::{
     bots::{blocks::Blocks, cards::Byline},
@@ -9,7 +9,6 @@ use crate::{
     id::{AccountId, ConversationId, MessageId},
     limits,
     messages::{details::Details, packed::Post},
-    persistent_map::Map,
     rejection::Rejection,
     state::State,
 };
@@ -143,6 +142,45 @@ impl State {
         })
     }
 
+    /// A page of a selection of a conversation's messages. `older` lists the selected `seq`s before the one that it
+    /// receives, newest first, and `newer` the others, oldest first.
+    pub(crate) fn page_of_selection<O: Iterator<Item = u64>, N: Iterator<Item = u64>>(
+        &self,
+        (reader, id): (AccountId, ConversationId),
+        (window, limit): (Window, usize),
+        older: impl FnOnce(u64) -> O,
+        newer: impl FnOnce(u64) -> N,
+    ) -> History {
+        let last_seq = self.conversation_known(id).posts.last_seq();
+        let split = match window {
+            Window::Newest => u64::MAX,
+            Window::Before(seq) | Window::Around(seq) => seq,
+            Window::After(seq) => seq.saturating_add(1),
+        };
+        let split = split.clamp(1, last_seq + 1);
+        // One extra message on each side shows whether there are more.
+        let older: Vec<u64> = older(split).take(limit + 1).collect();
+        let newer: Vec<u64> =
+            newer(split).take_while(|seq| *seq <= last_seq).take(limit + 1).collect();
+        let (older_count, newer_count) = match window {
+            Window::Newest | Window::Before(_) => (limit, 0),
+            Window::After(_) => (0, limit),
+            Window::Around(_) => {
+                let count = older.len().min((limit / 2).max(limit.saturating_sub(newer.len())));
+                (count, limit - count)
+            }
+        };
+        let shown = older.iter().take(older_count).rev().chain(newer.iter().take(newer_count));
+        let items: Vec<_> = shown.filter_map(|seq| self.message_at(reader, id, *seq)).collect();
+        History {
+            first: items.first().map_or(0, |item| item.seq),
+            last: items.last().map_or(0, |item| item.seq),
+            more_before: older.len() > older_count,
+            more_after: newer.len() > newer_count,
+            items,
+        }
+    }
+
     /// A page of the conversation that `reader` calls `to`; empty for a direct conversation without
     /// a message.
     ///
@@ -207,7 +245,12 @@ impl State {
         self.for_reader(reader, id, Post { text, ..post })
     }
 
-    fn for_reader(&self, reader: AccountId, id: ConversationId, post: Post) -> Option<MessageMeta> {
+    pub(super) fn for_reader(
+        &self,
+        reader: AccountId,
+        id: ConversationId,
+        post: Post,
+    ) -> Option<MessageMeta> {
         let is_hidden = self.has_hidden(reader, id, post.seq);
         let parent = post.parent.and_then(|seq| self.conversation_known(id).posts.get(seq));
         Some(MessageMeta {
@@ -289,33 +332,6 @@ impl State {
             Some(Content { text: UNREADABLE_TEXT.into(), edited: false, reply_to: at.reply_to });
         view.details.unreadable = true;
         Some(view)
-    }
-
-    /// Up to `limit` messages that `account` can see after the entry `cursor`, oldest first. Subscribers use this
-    /// to catch up, so imported messages are left out.
-    #[must_use]
-    pub fn messages_after(
-        &self,
-        account: AccountId,
-        cursor: u64,
-        limit: usize,
-    ) -> Vec<MessageMeta> {
-        let conversations = self.accounts.get(account).map(|account| &account.conversations);
-        // The next message of every conversation that has one, by id.
-        let mut next = BTreeMap::new();
-        for &id in conversations.into_iter().flat_map(Map::keys) {
-            let post = self.conversation_known(id).first_sent_after(cursor);
-            let item = post.and_then(|post| self.for_reader(account, id, post));
-            next.extend(item.map(|item| (item.id, item)));
-        }
-        let mut items = Vec::new();
-        while items.len() < limit {
-            let Some((_, item)) = next.pop_first() else { break };
-            let following = self.message_at(account, item.conversation, item.seq + 1);
-            next.extend(following.map(|item| (item.id, item)));
-            items.push(item);
-        }
-        items
     }
 
     /// The username, or [`DELETED_USER`].

@@ -16,6 +16,8 @@
 
 use alloc::vec::Vec;
 
+use crate::steps::step;
+
 const REPLY: u64 = 1;
 const EDITED: u64 = 2;
 const DELETED: u64 = 4;
@@ -42,6 +44,13 @@ pub(crate) struct Post {
     pub(crate) parent: Option<u64>,
 }
 
+impl Post {
+    /// Returns the message as it is after its deletion.
+    pub(crate) const fn deleted(self) -> Self {
+        Self { text: None, parent: None, ..self }
+    }
+}
+
 /// A decoder of delta-encoded messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unpacked<'a> {
@@ -61,6 +70,7 @@ impl<'a> Unpacked<'a> {
     // A restart decodes every message. Inlining keeps the decoder state in registers.
     #[inline(always)]
     pub(crate) fn read(&mut self) -> Option<Post> {
+        step();
         let head = self.number()?;
         let author = u32::try_from(head >> FLAG_BITS).ok()?;
         let seq = self.seq.checked_add(1)?;

@@ -251,7 +251,7 @@ impl MessageScan {
         conversation: &Conversation,
         post: Post,
     ) -> Option<ScannedMessage> {
-        let (body, seq) = (post.text?, post.seq);
+        let (body, seq) = (conversation.posts.erased.shown(post).text?, post.seq);
         let is_match = post.time_us >= self.from_us
             && self.author.is_none_or(|author| author == post.author)
             && !self.excluded_authors.contains(&post.author)

@@ -5,8 +5,11 @@
 //!
 //! Messages are stored in independently packed chunks, so reading one message decodes one chunk. Each full block of
 //! chunks has a summary, which lets searches and unread counts skip it.
+//!
+//! The messages of [erased authors](ErasedAuthors) are returned as deleted, except by [`Chunk`] and where a method
+//! speaks of *stored* messages.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use core::{
     iter, mem,
     ops::{Bound, RangeInclusive},
@@ -15,14 +18,18 @@ use core::{
 use crate::{
     apply::Entry,
     id::MessageId,
-    messages::packed::{Authors, PACKED_BYTES_MAX, Post, Unpacked, pack},
+    limits::shrinkable,
+    messages::{
+        erased::ErasedAuthors,
+        packed::{Authors, PACKED_BYTES_MAX, Post, Unpacked, pack},
+    },
     persistent_map::Map,
 };
 
 /// Messages in a full chunk.
 pub(crate) const CHUNK_MESSAGES: u64 = 32;
 /// Messages in a block.
-const BLOCK_MESSAGES: u64 = 128 * CHUNK_MESSAGES;
+const BLOCK_MESSAGES: u64 = shrinkable(128) as u64 * CHUNK_MESSAGES;
 
 /// All messages of a conversation, in order.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -37,6 +44,7 @@ pub(crate) struct Posts {
     count: u64,
     /// The last message, cached because it is read most often.
     last: Option<Post>,
+    pub(crate) erased: ErasedAuthors,
 }
 
 /// A summary of one author's messages in a conversation.
@@ -66,6 +74,15 @@ struct Block {
     /// A range of log indexes that contains all their bodies.
     texts: RangeInclusive<u64>,
     deleted: u64,
+    /// The ordinal of each author of undeleted messages, ascending, and their number.
+    authors: Arc<Vec<(u32, u32)>>,
+}
+
+impl Block {
+    fn count_by(&self, author: u32) -> u64 {
+        let found = self.authors.binary_search_by_key(&author, |it| it.0);
+        found.map_or(0, |at| self.authors[at].1.into())
+    }
 }
 
 impl Posts {
@@ -86,12 +103,12 @@ impl Posts {
 
     pub(crate) fn get(&self, seq: u64) -> Option<Post> {
         if seq == self.count {
-            return self.last;
+            return self.last.map(|post| self.erased.shown(post));
         }
         self.after(seq.checked_sub(1)?).next()
     }
 
-    /// Whether each of `seqs` is an undeleted message. Decodes no chunk.
+    /// Whether each of `seqs` is stored as an undeleted message. Decodes no chunk.
     pub(crate) fn have_texts(&self, mut seqs: impl Iterator<Item = u64>) -> bool {
         let mut known = None;
         seqs.all(|seq| {
@@ -101,7 +118,7 @@ impl Posts {
         })
     }
 
-    /// The author of each of `seqs`: `None` for a missing message, `Some(None)` for a deleted one. If `seqs`
+    /// The stored author of each of `seqs`: `None` for a missing message, `Some(None)` for a deleted one. If `seqs`
     /// ascends, no chunk is read twice.
     pub(crate) fn authors(
         &self,
@@ -122,8 +139,22 @@ impl Posts {
 
     /// The messages after `seq`.
     pub(crate) fn after(&self, seq: u64) -> impl Iterator<Item = Post> {
+        self.stored_after(seq).map(|post| self.erased.shown(post))
+    }
+
+    fn stored_after(&self, seq: u64) -> impl Iterator<Item = Post> {
         let messages = self.chunks(seq, u64::MAX).flat_map(|(first, chunk)| chunk.posts(first));
         messages.skip_while(move |post| post.seq <= seq)
+    }
+
+    /// The messages whose bodies are at these log indexes. Decodes only the chunks that may have one.
+    pub(crate) fn with_bodies_in(&self, range: RangeInclusive<u64>) -> impl Iterator<Item = Post> {
+        let (low, high) = range.into_inner();
+        let chunks = self.chunks(0, u64::MAX);
+        let near = chunks.filter(move |(_, chunk)| low <= chunk.newest && chunk.first <= high);
+        let posts = near.flat_map(|(first, chunk)| chunk.posts(first));
+        let posts = posts.map(|post| self.erased.shown(post));
+        posts.filter(move |post| post.text.is_some_and(|text| low <= text && text <= high))
     }
 
     /// The chunks with the messages after `seq` up to `last`, each with the `seq` of its first message.
@@ -159,7 +190,20 @@ impl Posts {
             (first, newest) = (first.min(chunk.first), newest.max(chunk.newest));
             deleted += u64::from(chunk.deleted.count_ones());
         }
-        self.blocks.insert(last - BLOCK_MESSAGES + 1, Block { texts: first..=newest, deleted });
+        let key = last - BLOCK_MESSAGES + 1;
+        let authors = self.blocks.get(&key).map(|block| Arc::clone(&block.authors));
+        let authors = authors.unwrap_or_else(|| self.count_authors(key - 1, last).into());
+        self.blocks.insert(key, Block { texts: first..=newest, deleted, authors });
+    }
+
+    fn count_authors(&self, seq: u64, last: u64) -> Vec<(u32, u32)> {
+        let authors = self.chunks(seq, last).flat_map(|(_, chunk)| Authors::of(&chunk.bytes));
+        let mut authors: Vec<u32> = authors.flatten().collect();
+        authors.sort_unstable();
+        let runs = authors.chunk_by(|one, next| one == next);
+        let mut counts: Vec<_> = runs.map(|run| (run[0], run.iter().map(|_| 1).sum())).collect();
+        counts.shrink_to_fit();
+        counts
     }
 
     /// Appends a message, and returns its `seq`.
@@ -236,13 +280,24 @@ impl Posts {
         self.replace(Post { text: Some(index), ..post });
     }
 
-    /// Deletes a message. Returns whether that changed anything.
+    /// Deletes a message. Returns whether it was readable.
     pub(crate) fn delete(&mut self, post: Post) -> bool {
-        if post.text.is_none() {
-            return false;
+        if self.have_texts([post.seq].into_iter()) {
+            if let Some(block) = self.blocks.get_mut(&block_of(post.seq)) {
+                Arc::make_mut(&mut block.authors).retain_mut(|(author, count)| {
+                    *count -= u32::from(*author == post.author);
+                    *count > 0
+                });
+            }
+            self.replace(post.deleted());
         }
-        self.replace(Post { text: None, parent: None, ..post });
-        true
+        post.text.is_some()
+    }
+
+    /// Whether the message's author is being erased.
+    pub(crate) fn is_erased(&self, seq: u64) -> bool {
+        !self.erased.is_empty()
+            && self.get(seq).is_some_and(|it| self.erased.covers(it.author, seq))
     }
 
     /// Re-encodes a message in place.
@@ -274,7 +329,12 @@ impl Posts {
             Some(block) => block.deleted,
             None => self.deleted_in_chunks(after, last),
         };
-        if seq >= self.count { 0 } else { self.parts(seq, self.count).map(in_part).sum() }
+        let erased = self.erased.iter().map(|(author, last)| self.count_by(author, seq + 1, last));
+        if seq >= self.count {
+            0
+        } else {
+            self.parts(seq, self.count).map(in_part).chain(erased).sum()
+        }
     }
 
     /// Counts the deleted messages after `seq`, up to the end of the chunk with `last`.
@@ -288,19 +348,17 @@ impl Posts {
             .sum()
     }
 
-    /// Deletes all messages by `author`, and returns their `seq`s.
-    pub(crate) fn delete_by(
-        &mut self,
-        author: u32,
-        Authorship { first, count }: Authorship,
-    ) -> Vec<u64> {
-        let own = self.after(first.saturating_sub(1)).filter(|post| post.author == author);
-        let own: Vec<_> = own.take(usize::try_from(count).unwrap_or(usize::MAX)).collect();
-        assert!(u64::try_from(own.len()) == Ok(count), "the author's message count is correct");
-        for post in &own {
-            self.delete(*post);
-        }
-        own.iter().map(|post| post.seq).collect()
+    /// If `author` has no stored message in the full block that follows `seq`, returns the end of that block.
+    pub(crate) fn skip_block_without(&self, author: u32, seq: u64) -> Option<u64> {
+        let first = block_of(seq + 1);
+        (self.blocks.get(&first)?.count_by(author) == 0).then_some(first + BLOCK_MESSAGES - 1)
+    }
+
+    /// The stored, undeleted messages by `author` after `seq` up to `last`, which are in one block.
+    pub(crate) fn stored_by(&self, author: u32, seq: u64, last: u64) -> impl Iterator<Item = Post> {
+        let last = if self.skip_block_without(author, seq).is_some() { seq } else { last };
+        let in_range = self.stored_after(seq).take_while(move |post| post.seq <= last);
+        in_range.filter(move |post| post.author == author && post.text.is_some())
     }
 
     /// The last message that satisfies `predicate`, which must be true for a prefix of the messages.
@@ -314,7 +372,7 @@ impl Posts {
         } else {
             self.full.last_where(begins).map(|(first, chunk)| (*first, chunk))?
         };
-        chunk.posts(first).take_while(&predicate).last()
+        chunk.posts(first).take_while(&predicate).last().map(|post| self.erased.shown(post))
     }
 
     /// The first message whose id is above `index`.
@@ -336,13 +394,13 @@ impl Posts {
         self.first_after(id.0.checked_sub(1)?).filter(|post| post.index == id.0)
     }
 
-    /// Counts `author`'s undeleted messages from `first` to `last`.
+    /// Counts `author`'s stored, undeleted messages from `first` to `last`. Decodes at most two blocks.
     pub(crate) fn count_by(&self, author: u32, first: u64, last: u64) -> u64 {
-        if first > last {
-            return 0;
-        }
-        let in_range = self.after(first - 1).take_while(|post| post.seq <= last);
-        count(in_range.filter(|post| post.author == author && post.text.is_some()))
+        let in_part = |(after, upto, _)| match self.blocks.get(&(after + 1)) {
+            Some(block) if upto == after + BLOCK_MESSAGES => block.count_by(author),
+            Some(_) | None => self.stored_by(author, after, upto).map(|_| 1).sum(),
+        };
+        if first > last { 0 } else { self.parts(first - 1, last).map(in_part).sum() }
     }
 }
 
@@ -363,14 +421,15 @@ const fn first_of(seq: u64) -> u64 {
     (seq - 1) / CHUNK_MESSAGES * CHUNK_MESSAGES + 1
 }
 
+/// `seq` of the first message of the block where `seq` is.
+const fn block_of(seq: u64) -> u64 {
+    (seq - 1) / BLOCK_MESSAGES * BLOCK_MESSAGES + 1
+}
+
 /// The bit of the message at `seq` among those of its chunk.
 const fn bit(seq: u64) -> u32 {
     const { assert!(CHUNK_MESSAGES == u32::BITS as u64) };
     1 << ((seq - 1) % CHUNK_MESSAGES)
-}
-
-fn count(posts: impl Iterator<Item = Post>) -> u64 {
-    u64::try_from(posts.count()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -396,6 +455,11 @@ mod tests {
         assert_eq!(texts(&posts), [Some(1..=BLOCK_MESSAGES - 1), second, None]);
         for (at, seq) in (0..).zip(deleted) {
             assert_eq!((posts.deleted_after(seq - 1), posts.deleted_after(seq)), (6 - at, 5 - at));
+        }
+        for (first, last) in [(1, total), (2, total - 2), (BLOCK_MESSAGES + 1, 2 * BLOCK_MESSAGES)]
+        {
+            let undeleted = (first..=last).filter(|seq| !deleted.contains(seq)).count() as u64;
+            assert_eq!([0, 1].map(|author| posts.count_by(author, first, last)), [undeleted, 0]);
         }
         let mut loaded = Posts::default();
         for bytes in posts.packed() {
@@ -434,7 +498,7 @@ mod tests {
                 let before = seq.checked_sub(1).filter(has_text);
                 prop_assert_eq!(posts.have_texts(before.into_iter().chain([*seq])), has_text(seq));
                 let deleted = posts.after(*seq).filter(|post| post.text.is_none());
-                prop_assert_eq!(posts.deleted_after(*seq), super::count(deleted));
+                prop_assert_eq!(posts.deleted_after(*seq), deleted.count() as u64);
             }
             prop_assert_eq!(seqs.iter().map(|seq| posts.get(*seq)).collect::<Vec<_>>(), scanned);
         }

@@ -304,6 +304,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain([("directory_entry", directory_entry())])
         .chain(super::account_takeover::samples())
         .chain(super::rescue::samples())
+        .chain(super::cleanup::samples())
 }
 
 fn directory_entry() -> Body {

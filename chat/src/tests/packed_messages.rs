@@ -116,8 +116,7 @@ proptest! {
                 Change::DeleteBy(author, first) => {
                     let own = model.iter_mut().filter(|post| post.author == author);
                     let own: Vec<_> = own.filter(|post| post.seq >= first).collect();
-                    let count = u64::try_from(own.len()).unwrap();
-                    posts.delete_by(author, Authorship { first, count });
+                    own.iter().for_each(|post| _ = posts.delete(**post));
                     own.into_iter().for_each(delete);
                 }
             }

@@ -325,7 +325,7 @@ impl Play {
             }
             "missed" => {
                 let cursor = words.at(2).parse().unwrap();
-                for post in state.messages_after(me, cursor, limit) {
+                for post in state.backlog(me, cursor).page(state, limit) {
                     out += &self.show(actor, &post);
                 }
             }

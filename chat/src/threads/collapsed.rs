@@ -70,9 +70,22 @@ impl ThreadOnly {
         self.by_author.remove(author, seq);
     }
 
-    /// Whether `seq` is a thread-only reply that is not deleted.
-    pub(crate) fn is_undeleted(&self, seq: u64) -> bool {
-        self.undeleted.get(&(seq / WORD_BITS)).is_some_and(|word| word & bit(seq) != 0)
+    /// Counts the undeleted replies after `seq` that `author` wrote, up to `last`.
+    pub(crate) fn count_by(&self, author: u32, seq: u64, last: u64) -> u64 {
+        self.by_author.after(author, seq).take_while(|it| *it <= last).map(|_| 1).sum()
+    }
+
+    /// Counts the ascending `seqs` that are undeleted replies. Those in one word share a lookup.
+    pub(crate) fn count_among(&self, seqs: impl Iterator<Item = u64>) -> u64 {
+        let mut known = (u64::MAX, 0);
+        let is_undeleted = |seq: u64| {
+            let at = seq / WORD_BITS;
+            if known.0 != at {
+                known = (at, self.undeleted.get(&at).copied().unwrap_or(0));
+            }
+            u64::from(known.1 & bit(seq) != 0)
+        };
+        seqs.map(is_undeleted).sum()
     }
 
     /// Counts the undeleted replies after `seq` that `reader` did not write.
@@ -83,7 +96,7 @@ impl ThreadOnly {
             let mask = if *at == first / WORD_BITS { !(bit(first) - 1) } else { u64::MAX };
             u64::from((word & mask).count_ones())
         });
-        counts.sum::<u64>() - self.by_author.after(reader, seq).map(|_| 1).sum::<u64>()
+        counts.sum::<u64>() - self.count_by(reader, seq, u64::MAX)
     }
 
     /// The `seq`s of the collapsed view from `seq` on, without an end.
@@ -141,36 +154,14 @@ impl State {
         let limit = limits::page(limit)?;
         let Some(id) = self.resolve(reader, to)? else { return Ok((History::default(), 0)) };
         let conversation = self.visible_conversation(reader, id)?;
-        let last_seq = conversation.posts.last_seq();
-        let split = match window {
-            Window::Newest => u64::MAX,
-            Window::Before(seq) | Window::Around(seq) => seq,
-            Window::After(seq) => seq.saturating_add(1),
-        };
-        let split = split.clamp(1, last_seq + 1);
         let thread_only = &conversation.annotations.threads.thread_only;
-        // One extra message on each side shows whether there are more.
-        let older: Vec<u64> = thread_only.shown_before(split).take(limit + 1).collect();
-        let newer = thread_only.shown_from(split).take_while(|seq| *seq <= last_seq);
-        let newer: Vec<u64> = newer.take(limit + 1).collect();
-        let (older_count, newer_count) = match window {
-            Window::Newest | Window::Before(_) => (limit, 0),
-            Window::After(_) => (0, limit),
-            Window::Around(_) => {
-                let count = older.len().min((limit / 2).max(limit.saturating_sub(newer.len())));
-                (count, limit - count)
-            }
-        };
-        let shown = older.iter().take(older_count).rev().chain(newer.iter().take(newer_count));
-        let items: Vec<_> = shown.filter_map(|seq| self.message_at(reader, id, *seq)).collect();
-        let page = History {
-            first: items.first().map_or(0, |item| item.seq),
-            last: items.last().map_or(0, |item| item.seq),
-            more_before: older.len() > older_count,
-            more_after: newer.len() > newer_count,
-            items,
-        };
-        Ok((page, last_seq))
+        let page = self.page_of_selection(
+            (reader, id),
+            (window, limit),
+            |split| thread_only.shown_before(split),
+            |split| thread_only.shown_from(split),
+        );
+        Ok((page, conversation.posts.last_seq()))
     }
 }
 

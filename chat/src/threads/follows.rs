@@ -104,10 +104,10 @@ impl State {
         if is_imported {
             ordinals.extend(annotations.threads.replies(root).map(|(_, ordinal)| ordinal));
         }
-        if is_imported || annotations.threads.summary(root).is_none() {
+        if is_imported || !annotations.threads.exists(root) {
             let root_post = conversation.posts.get(root).filter(|post| post.text.is_some());
             ordinals.extend(root_post.map(|post| post.author));
-            ordinals.extend(annotations.mentions.of(root));
+            ordinals.extend(annotations.mentions.of(root).filter(|_| root_post.is_some()));
             if conversation.is_group() || matches!(conversation.kind, Kind::Direct(..)) {
                 followers.extend(conversation.members.keys().copied());
             }
@@ -263,7 +263,8 @@ impl State {
     /// Whether the root and all replies are deleted.
     fn is_thread_empty(&self, thread: ThreadKey) -> bool {
         let last_seq = self.thread_last_seq(thread);
-        !self.conversation_known(thread.0).posts.have_texts([last_seq].into_iter())
+        let posts = &self.conversation_known(thread.0).posts;
+        !posts.have_texts([last_seq].into_iter()) || posts.is_erased(last_seq)
     }
 
     /// The `seq`s of the replies by others after the thread's marker that the account can read.
@@ -288,18 +289,10 @@ impl State {
         let conversation = self.conversation_of_member(account, id).ok()?;
         let (reader, annotations) = (self.account_known(account), &conversation.annotations);
         let follow = reader.follows.get(&(id, seq));
-        let (mut unread, mut mentions) = (0, 0);
-        for reply in self.unread_replies(account, (id, seq)) {
-            unread += 1;
-            mentions += u64::from(
-                annotations.mentions.contains(reply, reader.ordinal)
-                    && annotations.threads.thread_only.contains(reply)
-                    && conversation
-                        .posts
-                        .get(reply)
-                        .is_some_and(|post| post.index > self.activity_read_upto(account)),
-            );
-        }
+        let (mut unread, cleared) = (0, self.activity_read_seq(account, conversation));
+        let replies = self.unread_replies(account, (id, seq)).inspect(|_| unread += 1);
+        let named = annotations.mentions.naming(reader.ordinal, replies.filter(|it| *it > cleared));
+        let mentions = annotations.threads.thread_only.count_among(named);
         Some(ThreadStatus {
             id: MessageId(conversation.posts.get(seq)?.index),
             conversation: self.label(account, id)?,

@@ -27,6 +27,9 @@ pub(super) struct FormerMember {
     pub(super) joined: u64,
     pub(super) read_upto: u64,
     is_moderator: bool,
+    /// As [`Member::own_after`]. Counting it at the undo would scan the channel once for each member.
+    #[serde(skip)]
+    own_after: u64,
 }
 
 /// The threads that a former member followed, by the `seq` of the root.
@@ -90,17 +93,39 @@ impl State {
     fn record_former_members(&mut self, id: ConversationId) {
         let Some(conversation) = self.conversations.get(&id).cloned() else { return };
         for (&account, member) in conversation.members.iter() {
-            let Member { joined, read_upto, .. } = conversation.as_shown(*member);
+            let Member { joined, read_upto, own_after, .. } = conversation.as_shown(*member);
             let is_moderator =
                 self.channel_at(id).is_some_and(|it| it.moderators.contains_key(&account));
             self.undo
                 .members
-                .insert((id, account), FormerMember { joined, read_upto, is_moderator });
+                .insert((id, account), FormerMember { joined, read_upto, is_moderator, own_after });
             let follows = self.account_known(account).follows.clone();
             let here =
                 follows.after(Bound::Included(&(id, 0))).take_while(|((of, _), _)| *of == id);
             for ((_, root), follow) in here {
                 self.undo.follows.insert((id, account, *root), *follow);
+            }
+        }
+    }
+
+    /// Updates the count of a former member whose message is deleted during the undo period.
+    pub(crate) fn uncount_former_own(&mut self, id: ConversationId, account: AccountId, seq: u64) {
+        if let Some(member) = self.undo.members.get_mut(&(id, account)) {
+            member.own_after -= u64::from(seq > member.read_upto);
+        }
+    }
+
+    /// Rebuilds those counts after a checkpoint is read.
+    pub(crate) fn count_former_own(&mut self) {
+        let mut ids: Vec<_> = self.undo.members.keys().map(|(id, _)| *id).collect();
+        ids.dedup();
+        for id in ids {
+            let Some(conversation) = self.conversations.get(&id) else { continue };
+            for post in conversation.posts.after(0).filter(|post| post.text.is_some()) {
+                let author = self.accounts.author(post.author);
+                if let Some(member) = author.and_then(|it| self.undo.members.get_mut(&(id, it))) {
+                    member.own_after += u64::from(post.seq > member.read_upto);
+                }
             }
         }
     }
@@ -220,18 +245,15 @@ impl State {
         member: FormerMember,
         follows: Follows,
     ) {
-        let FormerMember { joined, read_upto, is_moderator } = member;
+        let FormerMember { joined, read_upto, is_moderator, own_after } = member;
         let returning = self.account_known_mut(account);
-        let (ordinal, wrote) = (returning.ordinal, returning.wrote.remove(&id).unwrap_or_default());
+        let wrote = returning.wrote.remove(&id).unwrap_or_default();
         returning.conversations.insert(id, ());
         let capacity = FOLLOWS_MAX.saturating_sub(returning.follows.len());
         for (root, follow) in follows.into_iter().take(capacity) {
             returning.follows.insert((id, root), follow);
         }
-        let conversation = self.conversation_known_mut(id);
-        let own_after =
-            conversation.posts.count_by(ordinal, read_upto + 1, conversation.posts.last_seq());
-        conversation.members.insert(
+        self.conversation_known_mut(id).members.insert(
             account,
             Member { joined, read_upto, marked_unread: 0, closed: 0, own_after, wrote },
         );

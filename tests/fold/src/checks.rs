@@ -174,6 +174,9 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
             state.apply(state.applied() + 1, at_us, &command);
         }
     }
+    while let Some(action) = state.cleanup_due() {
+        apply(&mut state, Body::System(action));
+    }
     assert_eq!(state.undo_due(u64::MAX), None, "an action stays pending");
     assert_eq!(state.texts().count(), state.bodies(0, u64::MAX).count(), "a deleted channel stays");
     let mut after = ConversationId(0);

@@ -27,6 +27,8 @@ pub struct Coverage {
     /// The numbers of accepted and of rejected commands.
     kinds: BTreeMap<Kind, [u64; 2]>,
     rejections: BTreeSet<&'static str>,
+    /// The most steps that an entry with bounded work has taken.
+    pub(crate) steps_max: u64,
     /// The kinds that took effect between a channel's deletion and its undo.
     pub(crate) before_undo: BTreeSet<Kind>,
     /// The number of times that each rare situation was reached, including the breaches at level 18.
@@ -35,6 +37,7 @@ pub struct Coverage {
 
 impl Coverage {
     pub(crate) const RISE_WITH_CONTENT: &str = "the level rises from 18 to 19 with content";
+    pub(crate) const CHECK_WITH_GARBAGE: &str = "the state is checked during a cleanup";
     pub(crate) const SAFE_RESTORE: &str = "data of level 19 is restored";
 
     pub(crate) fn note(&mut self, situation: &'static str) {
@@ -54,7 +57,9 @@ impl Coverage {
     pub fn gaps(&self) -> Vec<&'static str> {
         let has_gap = |kind: &Kind| {
             let [accepted, rejected] = self.kinds.get(kind).copied().unwrap_or_default();
-            accepted == 0 || (rejected == 0 && !NEVER_REJECTED.contains(kind))
+            // Only `bulk` leaves garbage, and only with shrunk limits.
+            let needs_garbage = *kind == "SystemAction::CleanUp";
+            (accepted == 0 && !needs_garbage) || (rejected == 0 && !NEVER_REJECTED.contains(kind))
         };
         commands::kinds().filter(has_gap).collect()
     }
@@ -65,6 +70,9 @@ impl fmt::Display for Coverage {
         writeln!(f, "{:>10} {:>10}", "accepted", "rejected")?;
         for (kind, [accepted, rejected]) in &self.kinds {
             writeln!(f, "{accepted:>10} {rejected:>10}  {kind}")?;
+        }
+        if self.steps_max > 0 {
+            writeln!(f, "most steps of one entry: {}", self.steps_max)?;
         }
         writeln!(f, "rejections: {:?}", self.rejections)?;
         writeln!(f, "between a deletion and its undo: {:?}", self.before_undo)?;

@@ -1,5 +1,6 @@
 //! One run: short episodes of commands, repetitions that reach the limits, jumps in time, and rising feature levels.
 
+mod bulk;
 pub(crate) mod bursts;
 mod checking;
 pub(crate) mod stories;

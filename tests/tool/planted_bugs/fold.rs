@@ -1,8 +1,18 @@
 //! Mutation tests of the chat state machine: faults that every node would share.
 
-use super::mutant::{By::Bursts, Mutant};
+use super::mutant::{
+    By::{Bursts, SmallBursts},
+    Mutant,
+};
 
 pub(super) const MUTANTS: &[Mutant] = &[
+    Mutant {
+        trap: None,
+        name: "erasure-in-one-entry",
+        removed: "the limit of the work with which one entry removes garbage",
+        caught: SmallBursts(20),
+        changes: &[("chat", "Budget(if «self.level < LEVEL_19» {", "true")],
+    },
     Mutant {
         trap: None,
         name: "guest-returns-as-moderator",

@@ -37,6 +37,7 @@ impl Mutant {
             | By::Sharing(_)
             | By::App(_)
             | By::Bursts(_)
+            | By::SmallBursts(_)
             | By::Scenario(_)
             | By::Obedient(..)
             | By::Library(_) => None,
@@ -95,6 +96,8 @@ pub(super) enum By {
     App(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
+    /// The same for `cargo fold-small --bursts`.
+    SmallBursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
     Scenario(&'static str),
     /// This test of `ReplicatedLog` fails. Used for its files, which the simulator does not have.

@@ -12,15 +12,26 @@ use super::{Verdict, run_seeds::run_with_timeout};
 const RUN_MAX: Duration = Duration::from_secs(1_200);
 const COMMANDS_PER_SEED: u64 = 2_000;
 
-/// The generator's binary, with the real limits, and with all mutants compiled in and disabled.
+/// The generator's binary, with all mutants compiled in and disabled.
 pub(super) struct Generator {
     program: PathBuf,
 }
 
 impl Generator {
-    pub(super) fn build(copy: &MutatedTree, profile: &[&str]) -> Result<Self, String> {
-        let build = copy.build(&[&["build", "-p", "fold-generator"], profile].concat())?;
-        Ok(Self { program: build.program("fold-generator")? })
+    pub(super) fn build(
+        copy: &MutatedTree,
+        profile: &[&str],
+        features: &str,
+    ) -> Result<Self, String> {
+        let build = copy.build(
+            &[&["build", "-p", "fold-generator", "--features", features], profile].concat(),
+        )?;
+        // A build with other features would replace the file.
+        let built = build.program("fold-generator")?;
+        let program = built.with_file_name(format!("fold-generator-{features}"));
+        std::fs::copy(&built, &program)
+            .map_err(|error| format!("{}: {error}", program.display()))?;
+        Ok(Self { program })
     }
 
     /// Runs seeds from 0 with a mutant enabled.
@@ -51,5 +62,5 @@ impl Generator {
 }
 
 fn failed_seed(report: &str) -> Option<u64> {
-    report.strip_prefix("failed: cargo fold ")?.split_once(' ')?.0.parse().ok()
+    report.strip_prefix("failed: cargo fold")?.split(' ').nth(1)?.parse().ok()
 }

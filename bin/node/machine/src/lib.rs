@@ -162,6 +162,10 @@ impl StateMachine for Chat {
         Command::decode(bytes).map_or_else(|_| "Command".to_owned(), |command| command.kind())
     }
 
+    fn is_quick(bytes: &[u8]) -> bool {
+        Command::decode(bytes).is_ok_and(|command| command.is_quick())
+    }
+
     fn may_use_reserve(bytes: &[u8]) -> bool {
         Command::decode(bytes).is_ok_and(|command| command.may_use_reserve())
     }

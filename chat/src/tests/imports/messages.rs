@@ -256,7 +256,7 @@ fn imported_messages_reach_no_subscriber_push_or_webhook() {
     let imported = world.import_plain(ops, "max");
     let assert_delivered = |world: &World, expected: Option<MessageId>| {
         let (state, range) = (&world.state, IndexRange { after: 0, upto: u64::MAX });
-        assert!(state.messages_after(mia, 0, 9).iter().map(|it| it.id).eq(expected));
+        assert!(state.backlog(mia, 0).page(state, 9).iter().map(|it| it.id).eq(expected));
         assert!(state.spans(range).map(|span| span.first).eq(expected));
         assert_eq!(state.last_message_by(0, u64::MAX), expected.map_or(0, |id| id.0));
         assert_eq!(state.last_message_by(0, PAST_US + DAY_US), 0);

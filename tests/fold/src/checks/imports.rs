@@ -30,6 +30,11 @@ pub(crate) fn is_silent(it: Transition<'_>, accounts: &[AccountId]) {
     assert!(applied.event.is_some() || affected == AffectedAccounts::Nobody);
     for &account in accounts {
         assert_eq!(before.unread(account), after.unread(account), "{}", it.describe());
-        assert_eq!(after.messages_after(account, before.applied(), 1), [], "{}", it.describe());
+        assert_eq!(
+            after.backlog(account, before.applied()).page(after, 1),
+            [],
+            "{}",
+            it.describe()
+        );
     }
 }

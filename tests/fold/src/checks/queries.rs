@@ -76,7 +76,7 @@ fn across_conversations(
 ) -> Result<Vec<ConversationId>, chat::Rejection> {
     let (upto, after) = (state.applied(), state.applied() / 2);
     let mut messages = state.saved(reader, None, LIMIT)?;
-    messages.extend(state.messages_after(reader, after, LIMIT));
+    messages.extend(state.backlog(reader, after).page(state, LIMIT));
     messages.extend(state.reacted_messages(reader, LIMIT)?);
     messages.extend(state.mentions_of(reader, None, LIMIT)?.0.iter().map(|it| it.message));
     let threads = ThreadFilter { before: None, unread_only: false, limit: LIMIT };

@@ -95,6 +95,10 @@ recipes!(OFFSITE: OffsiteStep, |d|
 
 recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
+    2 => CleanUp({
+        let due = d.state.cleanup_due();
+        if let Some(SystemAction::CleanUp(cursor)) = due { cursor } else { chat::cleanup::CleanupCursor::Files(chat::FileId(0)) }
+    }),
     8 => Socket(d.any_bot(), d.socket_step()),
     1 => EndGuest(d.focus.other),
     2 => UncertainTime({

@@ -6,11 +6,11 @@
 
 use chat::{
     Action, Body, BotAction, Registration, Role, Setting, TeamAction,
-    limits::{DAY_US, NEWEST_LEVEL},
+    limits::{ARE_SHRUNK, DAY_US, NEWEST_LEVEL},
 };
 use fastrand::Rng;
 
-use super::{Run, stories};
+use super::{Run, bulk, stories};
 use crate::{
     Coverage, checks,
     commands::{self, Kind},
@@ -55,6 +55,9 @@ pub fn run_bursts(seed: u64, commands: u64, coverage: &mut Coverage) {
         for _ in 0..STORIES_PER_TEAM {
             stories::run(stories::ALL[rng.usize(..stories::ALL.len())], rng.u64(..), coverage);
         }
+    }
+    if ARE_SHRUNK {
+        bulk::run(rng.u64(..), coverage);
     }
 }
 

@@ -1,6 +1,10 @@
 //! The schedule of the checks. The cheap ones follow every command, and the costly ones take samples.
 
-use chat::{Action, Applied, Body, Command, State, TeamAction, limits::LEVEL_18};
+use chat::{
+    Action, Applied, Body, Command, State, TeamAction,
+    limits::{LEVEL_18, LEVEL_19},
+    steps::counted,
+};
 
 use super::Run;
 use crate::{
@@ -8,6 +12,8 @@ use crate::{
     commands::Kind,
 };
 
+/// The bound on the work of an entry with shrunk limits. Only those count [steps](chat::steps).
+const ENTRY_STEPS_MAX: u64 = 10_000;
 /// Up to this size, the wake-ups and events of the whole team are checked after a command, and otherwise half as many.
 const RECIPIENTS_MAX: usize = 6;
 /// The accounts and channels that are compared with the model in one check.
@@ -80,7 +86,11 @@ impl Run<'_> {
                 checks::probe(before, self.level, command, any_us);
             }
         }
-        let replayed = self.replica.apply(after.applied(), stamp_us, command);
+        let (replayed, steps) = counted(|| self.replica.apply(after.applied(), stamp_us, command));
+        if self.level >= LEVEL_19 {
+            assert!(steps <= ENTRY_STEPS_MAX, "an entry takes {steps} steps: {command:.400?}");
+            self.coverage.steps_max = self.coverage.steps_max.max(steps);
+        }
         assert_eq!(replayed, applied, "the replica has another result for {command:.400?}");
     }
 

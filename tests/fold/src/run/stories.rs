@@ -99,7 +99,7 @@ pub(crate) fn run(story: Story, seed: u64, coverage: &mut Coverage) {
 
 impl Run<'_> {
     /// Creates an owner, an admin, two members and a bot. Each person sends an attachment to each channel.
-    fn create_default_team(&mut self) {
+    pub(super) fn create_default_team(&mut self) {
         let level = NEWEST_LEVEL - [0, 0, 1, 1, 2][self.rng.usize(..5)];
         self.rise_to(level);
         self.register(&PEOPLE[1..]);
@@ -136,11 +136,16 @@ impl Run<'_> {
     }
 
     pub(super) fn set_up(&mut self, account: AccountId, action: Action) {
-        let body = Body::Act { account, session: SessionId(account.0), action };
-        assert!(self.apply(self.command(body), &[]), "the team is set up");
+        assert!(self.act(account, action), "the team is set up");
     }
 
-    fn send_attachment(&mut self, account: AccountId, to: Target) {
+    /// Returns whether the action was accepted.
+    pub(super) fn act(&mut self, account: AccountId, action: Action) -> bool {
+        let body = Body::Act { account, session: SessionId(account.0), action };
+        self.apply(self.command(body), &[])
+    }
+
+    pub(super) fn send_attachment(&mut self, account: AccountId, to: Target) {
         let new = NewFile { name: "a".into(), kind: "text/plain".into(), bytes: 1, size: None };
         self.set_up(account, Action::File(FileAction::Begin(new)));
         let (file, session) = (FileId(self.state.applied()), SessionId(account.0));
@@ -186,7 +191,7 @@ impl Run<'_> {
     }
 
     /// Lets a cluster run for this long, with a leader that does its duties.
-    fn wait(&mut self, wait_us: u64) {
+    pub(super) fn wait(&mut self, wait_us: u64) {
         for elapsed_us in [0, wait_us] {
             self.now_us += elapsed_us;
             if let Some(table) = self.state.uptime() {

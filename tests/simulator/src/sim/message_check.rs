@@ -31,7 +31,8 @@ impl World {
         for account in self.workload.accounts() {
             let mut cursor = 0;
             loop {
-                let page = process.runtime.state().messages_after(account, cursor, PAGE);
+                let state = process.runtime.state();
+                let page = state.backlog(account, cursor).page(&state, PAGE);
                 let Some(last) = page.last() else {
                     break;
                 };

@@ -1,5 +1,5 @@
 //! Expiry: the leader finds expired messages, files and scheduled items, and proposes their deletion. It
-//! also ends the undo periods and the access of guests, and removes old mails.
+//! also ends the undo periods and the access of guests, removes old mails, and finishes large deletions.
 //!
 //! Periods are measured by the cluster's [uptime](chat::uptime), which this duty counts and logs.
 
@@ -28,7 +28,7 @@ type Search = fn(&mut Expiry, &Node<'_>, ExpiryTime) -> Option<Body>;
 
 /// The searches of a round. It begins again after each success, and continues with the next search after a failure, so
 /// that one kind of item cannot block the others.
-const SEARCHES: [Search; 8] = [
+const SEARCHES: [Search; 9] = [
     // Guests are first, because their open pages wait for it.
     |_, node, _| {
         node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest).map(Body::System)
@@ -47,6 +47,7 @@ const SEARCHES: [Search; 8] = [
     },
     |_, node, time| node.state.files_due(time).map(Body::FileTick),
     Expiry::expiring_uptime,
+    |_, node, _| node.state.cleanup_due().map(Body::System),
 ];
 
 /// The duty that deletes. It has one proposal in flight at a time.

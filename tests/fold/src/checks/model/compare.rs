@@ -63,7 +63,7 @@ impl Model {
         }
         for cursor in [0, rng.choice(sent.keys()).copied().unwrap_or_default(), state.applied()] {
             let expected: Vec<_> = sent.range(cursor + 1..).map(|(_, it)| *it).collect();
-            assert_eq!(state.messages_after(reader, cursor, usize::MAX), expected, "{cursor}");
+            assert_eq!(state.backlog(reader, cursor).page(state, usize::MAX), expected, "{cursor}");
         }
         rng.shuffle(&mut all);
         for (meta, message) in all.iter().take(RENDERED_MAX) {

@@ -63,6 +63,8 @@ pub struct Subscription {
     cursor: u64,
     /// Whether some events were handed out but not yet written.
     has_unwritten: bool,
+    /// During a replay, the range of entries that remains after the last page, and the messages in it.
+    backlog: Option<((u64, u64), chat::Backlog)>,
 }
 
 /// The start of a subscription.
@@ -132,6 +134,7 @@ impl RequestContext {
             dispatched: cursor,
             cursor,
             has_unwritten: false,
+            backlog: None,
         })
     }
 }
@@ -158,10 +161,16 @@ impl Subscription {
     /// # Errors
     /// The session has ended, or this node cannot read its log.
     pub async fn replay(&mut self, missed: Lagged) -> Result<Vec<MessageView>, ServiceError> {
-        let mut page = self.read_state(|state| {
-            state.messages_after(self.caller.account, self.cursor, REPLAY_PAGE)
+        // Starting a backlog visits every conversation, so the last one continues if the client has all of its page.
+        let previous =
+            self.backlog.take().filter(|(range, _)| *range == (self.cursor, missed.upto));
+        let (mut page, backlog) = self.read_state(|state| {
+            let mut backlog =
+                previous.map_or_else(|| state.backlog(self.caller.account, self.cursor), |it| it.1);
+            (backlog.page(state, REPLAY_PAGE), backlog)
         })?;
         page.retain(|meta| meta.id.0 <= missed.upto);
+        self.backlog = page.last().map(|last| ((last.id.0, missed.upto), backlog));
         if page.is_empty() {
             self.written(missed.upto);
             self.dispatched = self.dispatched.max(self.cursor);

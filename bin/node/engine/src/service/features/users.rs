@@ -53,10 +53,14 @@ impl RequestContext {
         let (query, glob, limit) =
             (filter.text.map(NameQuery::new), normalize::name(glob, '@'), page_size(limit)?);
         Ok(self.read_state(|state| {
-            state.accounts_where(caller.account, glob, after, limit, |id, name| {
-                let job_title = if filter.names_only { "" } else { name.job_title };
-                let texts = [name.username, name.display_name, job_title];
-                query.as_ref().is_none_or(|it| it.matches(&texts)) && filter.matches(state, id)
+            let has_name = |query: &NameQuery, id| {
+                state.account_name(id).is_some_and(|name| {
+                    let job_title = if filter.names_only { "" } else { name.job_title };
+                    query.matches(&[name.username, name.display_name, job_title])
+                })
+            };
+            state.accounts_where(caller.account, glob, after, limit, |id| {
+                filter.matches(state, id) && query.as_ref().is_none_or(|it| has_name(it, id))
             })
         })?)
     }

@@ -54,10 +54,8 @@ pub struct AccountFilter<'a> {
 impl AccountFilter<'_> {
     pub(super) fn matches(self, state: &State, id: AccountId) -> bool {
         let has_state = |wanted| match wanted {
-            AccountState::Active => {
-                state.account(id).is_some_and(|it| !it.suspended && !it.deleted)
-            }
-            AccountState::Suspended => state.account(id).is_some_and(|it| it.suspended),
+            AccountState::Active => !state.is_suspended(id) && !state.is_deleted(id),
+            AccountState::Suspended => state.is_suspended(id),
             AccountState::Unclaimed => state.is_unclaimed(id),
             AccountState::PasswordOnly => state.depends_on_passwords(id),
             AccountState::NoSecondFactor => {
@@ -66,7 +64,7 @@ impl AccountFilter<'_> {
             AccountState::Problem => state.sign_in_problem(id).is_some(),
         };
         self.state.is_none_or(has_state)
-            && self.role.is_none_or(|role| state.account(id).is_some_and(|it| it.role == role))
+            && self.role.is_none_or(|role| state.role(id) == Some(role))
     }
 }
 
