@@ -32,7 +32,7 @@ use tokio::{
     time::Instant,
 };
 
-pub(crate) use self::backup::open_stopped;
+pub(crate) use self::{backup::open_stopped, supervisor::LEAVE_TIMEOUT};
 pub use self::{
     backup::{BackupInfo, backup_directory, backup_directory_lossy, backup_directory_without},
     error::{Error, ErrorKind, ReadError},

@@ -21,8 +21,8 @@ use crate::{
 
 /// Time to wait for the runtime's blocking tasks at the end.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for a leadership transfer before the restart that follows a state transfer or damage to the state.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for a leadership transfer before a node closes by itself, or restarts after a state transfer or damage.
+pub(crate) const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a node has stopped.
 #[derive(Clone, Debug)]

@@ -12,12 +12,13 @@ use super::{
     Log, Node,
     last_result::{self, LastResult},
 };
-use crate::{App, Error, Options, Pace, ReplicatedLog, Stopped, app::Machine, error::StartError};
+use crate::{
+    App, Error, Options, Pace, ReplicatedLog, Stopped, app::Machine, error::StartError,
+    replicated_log::LEAVE_TIMEOUT,
+};
 
 /// The interval of the timers.
 const TICK: Duration = Duration::from_secs(1);
-/// The time that a leader has to hand over when it is closed.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of a node, once it has stopped and does not open again.
 pub(super) type Ended = watch::Receiver<Option<Result<(), Error>>>;
