@@ -192,6 +192,10 @@ impl Accounts {
         self.by_ordinal.get(&ordinal).copied()
     }
 
+    pub(crate) const fn has_ordinal(&self, ordinal: u32) -> bool {
+        (ordinal as usize) < self.by_ordinal.len()
+    }
+
     /// The name of the account with this ordinal, unless it is deleted.
     pub(crate) fn name_of(&self, ordinal: u32) -> Option<&str> {
         self.names_by_ordinal.get(&ordinal).map(Name::as_str)

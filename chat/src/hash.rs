@@ -19,6 +19,14 @@ pub(crate) fn continued<T: Serialize + ?Sized>(hash: u64, value: &T) -> u64 {
     }
 }
 
+/// Extends `hash` with bytes, eight at a time. The result is never stored, so this function may change.
+pub(crate) fn with_bytes(hash: u64, bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks();
+    let mix =
+        |hash: u64, word| (hash ^ u64::from_le_bytes(word)).wrapping_mul(PRIME).rotate_left(29);
+    continued(words.iter().copied().fold(hash, mix), &(words.len(), rest))
+}
+
 struct Fnv(u64);
 
 impl Flavor for Fnv {

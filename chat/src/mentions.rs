@@ -92,6 +92,11 @@ impl Mentions {
         self.by_message.insert([seq, ordinal.into()])
     }
 
+    /// Builds the index after a checkpoint is read.
+    pub(crate) fn index(&mut self) {
+        self.by_ordinal = SeqIndex::of(self.from(0).map(|(seq, ordinal)| (ordinal, seq)));
+    }
+
     pub(crate) fn forget(&mut self, seq: u64) {
         for group in self.groups_of(seq).collect::<Vec<_>>() {
             self.groups.remove(&(seq, group));
@@ -163,9 +168,9 @@ impl State {
         let author = self.account_known(author).ordinal;
         let annotations = &mut self.conversation_known_mut(id).annotations;
         if let Some(root) = root {
-            annotations.threads.put(seq, root, Some(author));
+            annotations.threads.put(seq, root, author);
             if thread_only {
-                annotations.threads.thread_only.push(seq, Some(author));
+                annotations.threads.thread_only.push(seq, author);
             }
         }
         for ordinal in people.into_iter().filter(|ordinal| *ordinal != author) {
@@ -333,13 +338,10 @@ pub(crate) const MENTIONS: Section = Section {
     },
     load: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u32)>)>(bytes)?;
-        let is_known = |ordinal| ordinal == EVERYONE || state.accounts.author(ordinal).is_some();
+        let is_known = |ordinal| ordinal == EVERYONE || state.accounts.has_ordinal(ordinal);
         part.iter().all(|(_, ordinal)| is_known(*ordinal)).then_some(())?;
-        let conversation = conversation_mut(state, id)?;
-        for (seq, ordinal) in part {
-            conversation.annotations.mentions.add(seq, ordinal).then_some(())?;
-        }
-        Some(())
+        let mentions = &mut conversation_mut(state, id)?.annotations.mentions.by_message;
+        part.into_iter().all(|(seq, ordinal)| mentions.insert([seq, ordinal.into()])).then_some(())
     },
     check: |state, policy| {
         for (id, conversation) in conversations(state) {

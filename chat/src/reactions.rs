@@ -356,12 +356,9 @@ pub(crate) const REACTIONS: Section = Section {
     },
     load: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<Reaction>)>(bytes)?;
-        for reaction @ (.., ordinal) in part {
-            state.accounts.author(ordinal)?;
-            let conversation = conversation_mut(state, id)?;
-            conversation.annotations.reactions.put(reaction).then_some(())?;
-        }
-        Some(())
+        part.iter().all(|(.., ordinal)| state.accounts.has_ordinal(*ordinal)).then_some(())?;
+        let reactions = &mut conversation_mut(state, id)?.annotations.reactions;
+        part.into_iter().all(|reaction| reactions.put(reaction)).then_some(())
     },
     check: |state, policy| {
         for (id, conversation) in conversations(state) {

@@ -11,6 +11,10 @@ impl SeqIndex {
         Self(PackedSet::new())
     }
 
+    pub(crate) fn of(pairs: impl Iterator<Item = (u32, u64)>) -> Self {
+        Self(PackedSet::of(pairs.map(|(ordinal, seq)| [ordinal.into(), seq]).collect()))
+    }
+
     pub(crate) fn insert(&mut self, ordinal: u32, seq: u64) {
         self.0.insert([ordinal.into(), seq]);
     }

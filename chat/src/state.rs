@@ -40,6 +40,7 @@ use crate::{
     limits::{LEVEL_2, STAMP_US_MAX},
     link_previews::{self, LinkPreviews},
     mentions::{self, Mentions},
+    messages::store::Posts,
     moderation,
     name::Name,
     node_ids,
@@ -370,6 +371,14 @@ impl AnnotationData {
 }
 
 impl Annotations {
+    /// Builds the indexes that a checkpoint does not store.
+    pub(crate) fn index(&mut self, posts: &Posts) {
+        if let Some(data) = &mut self.0 {
+            data.mentions.index();
+            data.threads.index(posts);
+        }
+    }
+
     /// Removes the data of a deleted message.
     pub(crate) fn forget(&mut self, seq: u64) {
         let Some(data) = &mut self.0 else { return };

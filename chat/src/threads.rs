@@ -15,6 +15,7 @@ use crate::{
     messages::{
         erased::ErasedAuthors,
         history::{History, Window},
+        store::Posts,
     },
     packed_set::{PackedSet, narrow},
     persistent_map::Map,
@@ -177,27 +178,48 @@ impl Threads {
     /// Adds a reply, and returns the root of its thread.
     pub(crate) fn add(&mut self, seq: u64, parent: u64, author: u32) -> u64 {
         let root = self.root_of(parent).unwrap_or(parent);
-        self.put(seq, root, Some(author));
+        self.put(seq, root, author);
         root
     }
 
-    /// Adds a reply to the thread of `root`; `author` is `None` for a deleted reply. Returns whether it is new.
-    pub(crate) fn put(&mut self, seq: u64, root: u64, author: Option<u32>) -> bool {
+    /// Adds the newest reply of the thread of `root`, unless it is known.
+    pub(crate) fn put(&mut self, seq: u64, root: u64, author: u32) {
         if self.root_of(seq).is_some() {
-            return false;
+            return;
         }
         let mut summary = self.stored_summary(root).unwrap_or_else(|| {
             self.replies.insert([root, 0, 0]);
             Summary::default()
         });
-        if let Some(author) = author {
-            self.replies.insert([root, seq - root, author.into()]);
-            summary.push(seq, author);
-        }
+        self.replies.insert([root, seq - root, author.into()]);
+        summary.push(seq, author);
         if summary.replies >= STORED_SUMMARY_REPLIES {
             self.summaries.insert(root, summary);
         }
-        self.roots.insert([seq, seq - root])
+        self.roots.insert([seq, seq - root]);
+    }
+
+    /// Builds the indexes after a checkpoint is read, which has only the roots and the runs of thread-only replies.
+    pub(crate) fn index(&mut self, posts: &Posts) {
+        let authors = posts.authors(self.roots.iter().map(|[seq, _]| seq));
+        let replies = self.roots.iter().zip(authors);
+        // A deleted reply counts only for the existence of its thread.
+        let mut rows = Vec::from_iter(replies.map(|([seq, distance], author)| {
+            author
+                .flatten()
+                .map_or([seq - distance, 0, 0], |it| [seq - distance, distance, it.into()])
+        }));
+        self.thread_only.index(rows.iter().copied().filter(|row| row[1] > 0).map(reply_of));
+        rows.sort_unstable();
+        for thread in rows.chunk_by(|one, next| one[0] == next[0]) {
+            let (root, undeleted) = (thread[0][0], thread.iter().copied().filter(|row| row[1] > 0));
+            self.replies.insert([root, 0, 0]);
+            let summary =
+                Summary::of(undeleted.inspect(|row| _ = self.replies.insert(*row)).map(reply_of));
+            if summary.replies >= STORED_SUMMARY_REPLIES {
+                self.summaries.insert(root, summary);
+            }
+        }
     }
 
     /// All replies, including deleted ones, with their thread roots.
@@ -296,11 +318,12 @@ pub(crate) const THREADS: Section = Section {
     load: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u64)>)>(bytes)?;
         let conversation = conversation_mut(state, id)?;
-        for (&(seq, first), author) in
-            part.iter().zip(conversation.posts.authors(part.iter().map(|it| it.0)))
-        {
-            (0 < first && first < seq).then_some(())?;
-            conversation.annotations.threads.put(seq, first, author?).then_some(())?;
+        let (last_seq, roots) =
+            (conversation.posts.last_seq(), &mut conversation.annotations.threads.roots);
+        for (seq, root) in part {
+            let is_next = roots.last().is_none_or(|[last, _]| last < seq);
+            (0 < root && root < seq && seq <= last_seq && is_next).then_some(())?;
+            roots.insert([seq, seq - root]);
         }
         Some(())
     },

@@ -62,6 +62,10 @@ impl State {
         }
         state.files.index_uploads();
         state.count_former_own();
+        for id in state.conversations.keys().copied().collect::<Vec<_>>() {
+            let Conversation { posts, annotations, .. } = state.conversation_known_mut(id);
+            annotations.index(posts);
+        }
         input.enter("end");
         input.end()?;
         Ok(state)

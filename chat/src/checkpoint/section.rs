@@ -18,7 +18,6 @@ use crate::{
         input::{Input, ReadError},
         output::{Output, WriteResult},
     },
-    command::is_encoded_as,
     conversations::Conversation,
     hash,
     id::{AccountId, ConversationId, SessionId},
@@ -94,23 +93,23 @@ pub(super) fn read(
         let mut read = hash::START;
         for _ in 0..items {
             let item = input.raw()?;
-            read = hash::continued(read, item);
+            read = hash::with_bytes(read, item);
             let taken = (section.load)(state, item);
             input.or_malformed(taken)?;
         }
-        // Reject reordered or duplicate items, which would be a second encoding of the same state.
+        // Reject reordered, duplicate or overlong items, which would be a second encoding of the same state.
         let known = (section.items)(state);
-        let again = known.fold(hash::START, |hash, item| hash::continued(hash, &*item));
+        let again = known.fold(hash::START, |hash, item| hash::with_bytes(hash, &item));
         input.or_malformed((again == read).then_some(()))?;
         last = Some(tag);
     }
     Ok(())
 }
 
-/// Decodes an item, which must be canonically encoded.
-pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Option<T> {
+/// Decodes an item. [`read`] checks that its encoding is canonical.
+pub(crate) fn item<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Option<T> {
     let (item, rest) = postcard::take_from_bytes::<T>(bytes).ok()?;
-    (rest.is_empty() && is_encoded_as(&item, bytes)).then_some(item)
+    rest.is_empty().then_some(item)
 }
 
 /// The items of a section, encoded one at a time.

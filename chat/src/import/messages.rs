@@ -104,7 +104,7 @@ impl State {
         if let Some(parent) = new.reply_to {
             annotations.threads.add(seq, parent, author);
             if new.thread_only {
-                annotations.threads.thread_only.push(seq, Some(author));
+                annotations.threads.thread_only.push(seq, author);
             }
         }
     }

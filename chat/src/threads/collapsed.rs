@@ -49,15 +49,24 @@ impl ThreadOnly {
         (seq <= *last).then_some((*first, *last))
     }
 
-    /// Marks a reply that is newer than all marked ones. `author` is `None` for a deleted reply.
-    pub(crate) fn push(&mut self, seq: u64, author: Option<u32>) {
+    /// Marks a reply that is newer than all marked ones.
+    pub(crate) fn push(&mut self, seq: u64, author: u32) {
         let first = self.run_at(seq - 1).map_or(seq, |(first, _)| first);
         self.runs.insert(first, seq);
-        if let Some(author) = author {
-            let word = self.undeleted.get(&(seq / WORD_BITS)).copied().unwrap_or(0);
-            self.undeleted.insert(seq / WORD_BITS, word | bit(seq));
-            self.by_author.insert(author, seq);
-        }
+        self.set_undeleted(seq);
+        self.by_author.insert(author, seq);
+    }
+
+    fn set_undeleted(&mut self, seq: u64) {
+        let word = self.undeleted.get(&(seq / WORD_BITS)).copied().unwrap_or(0);
+        self.undeleted.insert(seq / WORD_BITS, word | bit(seq));
+    }
+
+    /// Builds the indexes from the runs, and from all undeleted replies with their authors.
+    pub(super) fn index(&mut self, replies: impl Iterator<Item = (u64, u32)>) {
+        let own = Vec::from_iter(replies.filter(|(seq, _)| self.contains(*seq)));
+        own.iter().for_each(|(seq, _)| self.set_undeleted(*seq));
+        self.by_author = SeqIndex::of(own.into_iter().map(|(seq, author)| (author, seq)));
     }
 
     /// Records the deletion of a reply. It stays thread-only.
@@ -177,13 +186,13 @@ pub(crate) const THREAD_ONLY: Section = Section {
     },
     load: |state, bytes| {
         let (id, runs) = item::<(ConversationId, Vec<(u64, u64)>)>(bytes)?;
-        let conversation = conversation_mut(state, id)?;
-        let seqs = runs.iter().flat_map(|&(first, last)| first..=last);
-        let threads = &mut conversation.annotations.threads;
-        for (seq, author) in seqs.clone().zip(conversation.posts.authors(seqs)) {
-            threads.root_of(seq)?;
-            threads.thread_only.runs.last().is_none_or(|(_, last)| *last < seq).then_some(())?;
-            threads.thread_only.push(seq, author?);
+        let threads = &mut conversation_mut(state, id)?.annotations.threads;
+        for (first, last) in runs {
+            let replies = threads.roots.from([first, 0]).map(|[seq, _]| seq);
+            let are_replies = replies.take_while(|seq| *seq <= last).eq(first..=last);
+            let is_apart = threads.thread_only.runs.last().is_none_or(|(_, end)| end + 1 < first);
+            (first <= last && are_replies && is_apart).then_some(())?;
+            threads.thread_only.runs.insert(first, last);
         }
         Some(())
     },
