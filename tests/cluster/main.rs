@@ -78,6 +78,7 @@ mod import_api;
 mod invalid_input;
 mod joining;
 mod keys;
+mod large_deletions;
 mod level_hold;
 mod link_previews;
 mod lost_disk;
