@@ -13,7 +13,8 @@
 //! - the tree is lossless: its `text` fields, concatenated in order, are exactly the input;
 //! - only `markup` nodes are hidden from readers;
 //! - a link leads to an `http`, `https` or `mailto` URL;
-//! - a text that needs more than [`NODES_MAX`] nodes or [`DEPTH_MAX`] levels is one plain paragraph.
+//! - a text that needs more than [`NODES_MAX`] nodes or [`DEPTH_MAX`] levels is one plain paragraph;
+//! - the work is linear in the text. `tests/external/linearity.rs` counts the instructions.
 
 mod blocks;
 mod highlight;
@@ -24,7 +25,10 @@ mod tests;
 mod tokens;
 mod tree;
 
+use std::cell::LazyCell;
+
 use chat::normalize::marks::MARKS;
+use foldhash::HashSet;
 use serde::Serialize;
 use words::{is_unspaced, is_word};
 
@@ -121,14 +125,15 @@ pub fn parse(text: &str, is_mentioned: &mut dyn FnMut(&str) -> bool) -> Vec<Node
 
 /// Parses a stored message. Exactly the names that it notified are mentions.
 pub fn parse_sent(text: &str, notified: &[String]) -> Vec<Node> {
-    parse(text, &mut |name| notified.iter().any(|notified| notified == name))
+    parse_renamed(text, notified, &[])
 }
 
 /// Like [`parse_sent`], where a former name in `renames` is a mention whose value is the current one.
 pub fn parse_renamed(text: &str, notified: &[String], renames: &[(String, String)]) -> Vec<Node> {
     let current = |name: &str| renames.iter().find(|(former, _)| former == name).map(|it| &it.1);
-    let mut nodes =
-        parse(text, &mut |name| notified.iter().any(|it| it == name) || current(name).is_some());
+    // A group can have thousands of members, and a text thousands of names.
+    let notified = LazyCell::new(|| notified.iter().map(String::as_str).collect::<HashSet<_>>());
+    let mut nodes = parse(text, &mut |name| notified.contains(name) || current(name).is_some());
     let mut pending: Vec<_> = nodes.iter_mut().take_while(|_| !renames.is_empty()).collect();
     while let Some(Node { kind, value, children, .. }) = pending.pop() {
         if *kind == Kind::Mention
@@ -159,6 +164,14 @@ pub fn with_emoji(text: &str) -> Option<String> {
     let is_shortcode =
         |(at, _)| slack_format::emoji::typed_shortcode(text.split_at(at).1).is_some();
     text.match_indices(':').any(is_shortcode).then(|| as_shown(text))
+}
+
+/// Whether a message has a link.
+pub fn has_link(text: &str) -> bool {
+    // The search index calls this for every message, and few need the parser.
+    let has_www = |(at, _)| text.split_at(at).0.bytes().rev().take(3).all(|it| it | 0x20 == b'w');
+    (text.contains("://") || text.contains("](") || text.match_indices('.').any(has_www))
+        && descendants(&parse_sent(text, &[])).iter().any(|node| node.kind == Kind::Link)
 }
 
 fn as_shown(text: &str) -> String {

@@ -5,7 +5,7 @@
 
 use chat::normalize::marks::ESCAPE;
 
-use super::{Kind, Node, append, highlight::is_language, tree};
+use super::{Kind, NODES_MAX, Node, append, highlight::is_language, tree};
 
 /// Minimum length of a code fence.
 const FENCE_MIN: usize = 3;
@@ -46,10 +46,9 @@ fn next_code_block(text: &str) -> Option<(&str, Node, &str)> {
         if before.ends_with(ESCAPE) || (sign == '~' && run.len() < FENCE_MIN) {
             continue;
         }
-        let first_line = body.split('\n').next()?;
         let same_run = |length| length == run.len();
         if sign == '`'
-            && let Some((_, end)) = find_run(first_line, sign, same_run)
+            && let Some((_, end)) = find_run(body, [sign, '\n'], same_run)
         {
             // Inline code, in which a fence means nothing.
             at += end;
@@ -60,12 +59,15 @@ fn next_code_block(text: &str) -> Option<(&str, Node, &str)> {
         }
         let begins_line = before.trim_end_matches([' ', '\t']).chars().next_back();
         let begins_line = begins_line.is_none_or(|c| c == '\n');
-        let language = Some(first_line.trim()).filter(|word| is_language(word));
-        let has_info_line = language.is_some() || first_line.trim().is_empty();
+        // A line with another fence names no language. Reading past that fence would be quadratic.
+        let (word, after) = body.split_at(body.find([sign, '\n']).unwrap_or(body.len()));
+        let word = (!after.starts_with(sign)).then(|| word.trim());
+        let language = word.filter(|word| is_language(word));
+        let has_info_line = language.is_some() || word == Some("");
         if sign == '~' && !(begins_line && has_info_line) {
             continue;
         }
-        let (code_end, end) = match find_run(body, sign, |length| length >= run.len()) {
+        let (code_end, end) = match find_run(body, [sign, sign], |length| length >= run.len()) {
             Some(closing) => closing,
             None if sign == '`' && begins_line && body.contains('\n') => (body.len(), body.len()),
             None => continue,
@@ -83,12 +85,17 @@ fn next_code_block(text: &str) -> Option<(&str, Node, &str)> {
     }
 }
 
-/// Returns the start and end of the first run of `sign` whose length fits.
-fn find_run(text: &str, sign: char, fits: impl Fn(usize) -> bool) -> Option<(usize, usize)> {
+/// Returns the start and end of the first run of `sign` whose length fits. Another character as `stop` ends the search.
+fn find_run(
+    text: &str,
+    [sign, stop]: [char; 2],
+    fits: impl Fn(usize) -> bool,
+) -> Option<(usize, usize)> {
     let mut end = 0;
     loop {
-        let start = end + text.get(end..)?.find(sign)?;
+        let start = end + text.get(end..)?.find([sign, stop])?;
         end = start + run_length(text.get(start..)?, sign);
+        (end > start).then_some(())?;
         if fits(end - start) {
             return Some((start, end));
         }
@@ -112,6 +119,9 @@ fn parse_prose(text: &str, nodes: &mut Vec<Node>) -> Option<()> {
             Group::Table => (1..=columns).contains(&cells(rest[*at])),
         };
         let (first, later) = rest.split_at(1 + (1..rest.len()).take_while(continues).count());
+        // The library fills the short rows of a wide table with empty cells, far more than the text has bytes.
+        let cell_count = if group == Group::Table { columns * (first.len() - 1) } else { 0 };
+        (nodes.len() + cell_count <= NODES_MAX).then_some(())?;
         parse_group(&first.concat(), group, nodes)?;
         rest = later;
     }

@@ -1,6 +1,6 @@
 //! Finds bare URLs in text, and decides which URLs may be links.
 
-use std::{net::Ipv6Addr, ops::Range};
+use std::{mem, net::Ipv6Addr, ops::Range};
 
 use chat::normalize::marks::MARKS;
 use linkify::{LinkFinder, LinkKind};
@@ -12,6 +12,8 @@ const WEB_SCHEMES: [&str; 2] = ["https://", "http://"];
 /// The non-ASCII punctuation that ends a clause, or encloses a quotation. It often follows a URL without a space.
 const CLAUSE_ENDS: &str =
     "、。，．！？：；…‥（）［］｛｝＜＞「」『』【】《》〈〉〔〕“”„‘‚«»‹›،؛؟।॥。｡､｢｣";
+/// Maximum host names in a row with only `:` or brackets between them. The library reads from each to the last.
+const JOINED_HOSTS_MAX: usize = 8;
 
 /// Whether a labelled link may lead to this URL.
 pub(super) fn is_allowed(url: &str) -> bool {
@@ -31,10 +33,9 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
     }
     let mut finder = LinkFinder::new();
     finder.url_must_have_scheme(false).kinds(&[LinkKind::Url]);
-    let links =
-        finder.links(&masked(text)).map(|link| link.start()..link.end()).collect::<Vec<_>>();
-    links
-        .into_iter()
+    finder
+        .links(&split_joined_hosts(&masked(text)))
+        .map(|link| link.start()..link.end())
         .filter_map(|link| Some(web_url_start(text, link.clone())?..link.end))
         .collect()
 }
@@ -97,6 +98,26 @@ fn masked(text: &str) -> String {
     copy
 }
 
+/// Replaces a dot by a comma after every [`JOINED_HOSTS_MAX`] hosts. A comma ends a host, but is like a dot in a path.
+fn split_joined_hosts(text: &str) -> String {
+    let (mut hosts, mut is_new_host) = (0, false);
+    let replace = |c: char| {
+        match c {
+            ':' | '[' | ']' => is_new_host = true,
+            '.' => hosts += usize::from(mem::take(&mut is_new_host)),
+            '-' | '%' => {}
+            _ if c.is_ascii() && !c.is_ascii_alphanumeric() => (hosts, is_new_host) = (0, false),
+            _ => {}
+        }
+        if hosts <= JOINED_HOSTS_MAX {
+            return c;
+        }
+        hosts = 0;
+        ','
+    };
+    text.chars().map(replace).collect()
+}
+
 /// Whether the sign `c`, with which `rest` begins, belongs to the path before it.
 fn continues_path(c: char, rest: &str) -> bool {
     if c.is_whitespace() || c.is_control() || MARKS.contains(&c) || CLAUSE_ENDS.contains(c) {
@@ -157,6 +178,12 @@ mod tests {
             assert_eq!(links(text), ["https://a.org/b"], "{text}");
         }
         assert_eq!(links("https://a.org👍 https://a.org|b http://[::g]/"), ["https://a.org"; 2]);
+    }
+
+    #[test]
+    fn a_path_may_have_any_number_of_joined_hosts() {
+        let url = format!("https://a.org/{}c", "a.b:".repeat(3 * JOINED_HOSTS_MAX));
+        assert_eq!(links(&url), [&url]);
     }
 
     proptest! {

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, ops::Range};
 use chat::normalize::marks::{BOUNDARY, ESCAPE, MARKS};
 
 use super::{
+    DEPTH_MAX,
     blocks::{Group, heading_marker, is_table_rule, item_marker, quote_marker, run_length},
     is_word, links,
 };
@@ -40,7 +41,8 @@ fn markers_length(line: &str, group: Group) -> usize {
         return 0;
     }
     let mut rest = line;
-    loop {
+    // Each marker scans the rest of the line. With one more than the limit, the line is too deep whatever follows.
+    for _ in 0..=DEPTH_MAX {
         let bare = rest.trim_start_matches([' ', '\t']);
         let Some(length) = quote_marker(bare).or_else(|| item_marker(bare)) else { break };
         rest = bare.split_at(length).1;

@@ -20,10 +20,10 @@ pub(super) fn build(text: &str, group: Group) -> Option<Vec<Node>> {
     options.set(Options::ENABLE_TABLES, group == Group::Table);
     let is_plain = group == Group::Plain;
     let root = Open { node: Node::parent(Kind::Paragraph, Vec::new()), is_literal: is_plain };
-    let mut builder = Builder { text, is_plain, at: 0, open: vec![root], columns: Vec::new() };
+    let mut builder =
+        Builder { text, is_plain, at: 0, open: vec![root], columns: Vec::new(), column: 0 };
     let mut started = 0;
     for (event, range) in Parser::new_ext(&copy, options).into_offset_iter() {
-        // Stop early: the library fills the short rows of a wide table with empty cells, far more than the text has bytes.
         started += usize::from(matches!(event, Event::Start(_)));
         (started <= NODES_MAX).then_some(())?;
         builder.add(event, range)?;
@@ -43,6 +43,8 @@ struct Builder<'a> {
     open: Vec<Open>,
     /// The alignment of each column of the table.
     columns: Vec<Alignment>,
+    /// The number of cells in the current row.
+    column: usize,
 }
 
 struct Open {
@@ -110,11 +112,13 @@ impl Builder<'_> {
                 self.columns.clone_from(columns);
                 node(Kind::Table)
             }
-            Tag::TableHead | Tag::TableRow => node(Kind::Row),
+            Tag::TableHead | Tag::TableRow => {
+                self.column = 0;
+                node(Kind::Row)
+            }
             Tag::TableCell => {
-                let row = &self.open.last()?.node.children;
-                let column = row.iter().filter(|node| node.kind == Kind::Cell).count();
-                node(Kind::Cell).with_value(match self.columns.get(column) {
+                self.column += 1;
+                node(Kind::Cell).with_value(match self.columns.get(self.column - 1) {
                     Some(Alignment::Center) => Some("center"),
                     Some(Alignment::Right) => Some("right"),
                     Some(Alignment::Left | Alignment::None) | None => None,
