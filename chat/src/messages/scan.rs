@@ -3,11 +3,13 @@
 //! Invariants:
 //! - A scan visits exactly the messages of the reader's conversations and of public channels, each once.
 //! - The points where it pauses depend only on those messages, so they reveal nothing about other conversations.
+//! - A step visits only the conversations that may have a candidate in its part of the log. Without candidates, each
+//!   conversation is visited once, and no chunk is unpacked.
 
 use alloc::{collections::BinaryHeap, string::String, sync::Arc, vec::Vec};
 use core::{
     cmp::{Ordering, Reverse},
-    ops::{Bound, RangeInclusive},
+    ops::{Bound, Range, RangeInclusive},
 };
 
 use crate::{
@@ -62,8 +64,12 @@ pub struct MessageScan {
     unopened: Vec<(ConversationId, Arc<Conversation>)>,
     /// The scan begins before this entry and this log time.
     before: (u64, u64),
+    /// The part of the log that is left. It includes the ids of all messages that have yet to be returned.
+    remaining: Range<u64>,
     /// Conversations with messages remaining, ordered by their newest one.
     left: BinaryHeap<Cursor>,
+    /// Messages that were found and belong to a later step.
+    found: Vec<ScannedMessage>,
     /// The messages that the reader has hidden.
     hidden: Map<(ConversationId, u64), ()>,
     /// The snapshot in which the names of attachments are looked up.
@@ -74,14 +80,16 @@ pub struct MessageScan {
     excluded_authors: Vec<u32>,
     from_us: u64,
     has_file: Option<bool>,
-    passed: usize,
+    passed: u64,
 }
 
-/// A conversation and its newest unvisited message.
+/// A conversation's unvisited messages: those after `floor`, up to `seq`.
 #[derive(Debug)]
 struct Cursor {
+    /// An upper bound on their ids.
     newest: u64,
     seq: u64,
+    floor: u64,
     id: ConversationId,
     conversation: Arc<Conversation>,
 }
@@ -131,7 +139,9 @@ impl State {
         Ok(MessageScan {
             unopened: conversations.into_iter().filter_map(held).collect(),
             before: (before.map_or(u64::MAX, |before| before.0), filter.until_us),
+            remaining: 0..0,
             left: BinaryHeap::new(),
+            found: Vec::new(),
             hidden: self.account_known(reader).hidden.clone(),
             conversations: self.conversations.clone(),
             files: self.files.clone(),
@@ -185,7 +195,7 @@ impl State {
 impl MessageScan {
     /// Scans the messages in the next `entries` log entries. Returns the readable ones that match the filter and
     /// whose body index `may_hold` accepts, newest first, or `None` when the scan is complete. `may_hold` is called
-    /// with ranges, to skip whole blocks and chunks, and with single indexes.
+    /// with ranges, to skip whole blocks and chunks, and with single indexes. It must be the same in every step.
     pub fn step(
         &mut self,
         entries: u64,
@@ -203,54 +213,77 @@ impl MessageScan {
         is_wanted_file: impl Fn(&str) -> bool,
     ) -> Option<Vec<ScannedMessage>> {
         self.open();
-        let first = self.left.peek()?.newest.saturating_sub(entries.max(1));
-        let mut found = Vec::new();
-        while let Some(left) = self.pop_after(first) {
-            let Cursor { seq: last, id, ref conversation, .. } = left;
-            let posts = &conversation.posts;
-            let before = posts.first_after(first).map_or(last, |post| post.seq) - 1;
-            self.passed += usize::try_from(last - before).unwrap_or(usize::MAX);
-            let parts = posts.parts(before, last);
-            let parts: Vec<_> =
-                parts.filter(|(.., texts)| texts.clone().is_none_or(&mut may_hold)).collect();
-            for (start, chunk) in
-                parts.iter().flat_map(|(after, upto, _)| posts.chunks(*after, *upto))
-            {
-                if !may_hold(chunk.texts()) {
-                    continue;
-                }
-                for post in chunk.posts(start).filter(|post| before < post.seq && post.seq <= last)
-                {
-                    if post.text.is_some_and(|body| may_hold(body..=body)) {
-                        found.extend(self.filtered(id, conversation, post));
-                    }
-                }
-            }
-            let files = conversation.annotations.files.after(Bound::Included(&(before + 1, 0)));
-            for (&(seq, _), file) in files.take_while(|((seq, _), _)| *seq <= last) {
-                if self.files.get(*file).is_some_and(|file| is_wanted_file(&file.name)) {
-                    found.extend(
-                        posts.get(seq).and_then(|post| self.filtered(id, conversation, post)),
-                    );
-                }
-            }
-            let next = posts.get(before).filter(|post| post.time_us >= self.from_us);
-            if let Some(next) = next {
-                self.left.push(Cursor { newest: next.index, seq: next.seq, ..left });
+        if self.remaining.is_empty() {
+            return None;
+        }
+        let first = self.remaining.end.saturating_sub(entries.max(1));
+        self.passed += self.remaining.end - first;
+        self.remaining.end = first;
+        while let Some(mut cursor) = self.pop_from(first) {
+            let last = cursor.seq;
+            (cursor.seq, cursor.newest) = self.visit_bodies(&cursor, first, &mut may_hold);
+            self.visit_files(&cursor, last, &is_wanted_file);
+            if cursor.seq > cursor.floor {
+                self.left.push(cursor);
             }
         }
+        let mut found: Vec<_> = self.found.extract_if(.., |it| it.id.0 >= first).collect();
         found.sort_unstable_by_key(|passed| Reverse(passed.id));
         found.dedup();
         Some(found)
     }
 
+    /// Collects a conversation's candidates from the entry `first` on, and skips the older chunks that have none.
+    /// Returns the cursor's new `seq` and `newest`.
+    fn visit_bodies(
+        &mut self,
+        cursor: &Cursor,
+        first: u64,
+        may_hold: &mut impl FnMut(RangeInclusive<u64>) -> bool,
+    ) -> (u64, u64) {
+        let (posts, mut last, mut newest) = (&cursor.conversation.posts, cursor.seq, cursor.newest);
+        for (after, upto, texts) in posts.parts(cursor.floor, cursor.seq).rev() {
+            if let Some(texts) = texts.filter(|texts| !may_hold(texts.clone())) {
+                (last, newest) = (after, texts.start().saturating_sub(1));
+                continue;
+            }
+            for (start, chunk) in Vec::from_iter(posts.chunks(after, upto)).into_iter().rev() {
+                if may_hold(chunk.texts()) {
+                    if newest < first {
+                        return (last, newest);
+                    }
+                    let mut older = None;
+                    for post in chunk.posts(start).take_while(|post| post.seq <= last) {
+                        if post.index < first {
+                            older = Some((post.seq, post.index));
+                        } else if post.text.is_some_and(|body| may_hold(body..=body)) {
+                            self.found.extend(self.filtered(cursor, post));
+                        }
+                    }
+                    if let Some(older) = older {
+                        return older;
+                    }
+                }
+                (last, newest) = (start - 1, chunk.texts().start().saturating_sub(1));
+            }
+        }
+        (last, newest)
+    }
+
+    /// Collects the messages with a wanted attachment, among those that the cursor has passed since `last`.
+    fn visit_files(&mut self, cursor: &Cursor, last: u64, is_wanted: impl Fn(&str) -> bool) {
+        let Conversation { posts, annotations, .. } = &*cursor.conversation;
+        let files = annotations.files.after(Bound::Included(&(cursor.seq + 1, 0)));
+        for (&(seq, _), file) in files.take_while(|((seq, _), _)| *seq <= last) {
+            if self.files.get(*file).is_some_and(|file| is_wanted(&file.name)) {
+                self.found.extend(posts.get(seq).and_then(|post| self.filtered(cursor, post)));
+            }
+        }
+    }
+
     /// Returns the message if it is readable and matches the filter.
-    fn filtered(
-        &self,
-        id: ConversationId,
-        conversation: &Conversation,
-        post: Post,
-    ) -> Option<ScannedMessage> {
+    fn filtered(&self, cursor: &Cursor, post: Post) -> Option<ScannedMessage> {
+        let Cursor { id, ref conversation, .. } = *cursor;
         let (body, seq) = (conversation.posts.erased.shown(post).text?, post.seq);
         let is_match = post.time_us >= self.from_us
             && self.author.is_none_or(|author| author == post.author)
@@ -278,30 +311,45 @@ impl MessageScan {
     /// not held for it.
     fn open(&mut self) {
         let ((index, time_us), from_us) = (self.before, self.from_us);
-        let left = self.unopened.drain(..).filter_map(|(id, conversation)| {
-            let is_before = |post: &Post| post.index < index && post.time_us < time_us;
-            let newest = conversation.posts.last_where(is_before)?;
-            let (newest, seq, sent_us) = (newest.index, newest.seq, newest.time_us);
-            (sent_us >= from_us).then_some(Cursor { newest, seq, id, conversation })
-        });
-        self.left.extend(left);
+        let is_before = |post: &Post| post.index < index && post.time_us < time_us;
+        for (id, conversation) in self.unopened.drain(..) {
+            let posts = &conversation.posts;
+            // Most searches have no limits, and need no binary search for them.
+            let newest = posts.get(posts.last_seq()).filter(is_before);
+            let newest = newest.or_else(|| posts.last_where(is_before));
+            let Some(newest) = newest.filter(|post| post.time_us >= from_us) else { continue };
+            let too_old = (from_us > 0).then(|| posts.last_where(|post| post.time_us < from_us));
+            let floor = too_old.flatten().map_or(0, |post| post.seq);
+            let oldest = posts.get(floor + 1).unwrap_or(newest).index;
+            let start =
+                if self.left.is_empty() { oldest } else { self.remaining.start.min(oldest) };
+            self.remaining = start..self.remaining.end.max(newest.index + 1);
+            self.left.push(Cursor {
+                newest: newest.index,
+                seq: newest.seq,
+                floor,
+                id,
+                conversation,
+            });
+        }
     }
 
-    /// Pops the conversation with the newest message, if that is after `index`.
-    fn pop_after(&mut self, index: u64) -> Option<Cursor> {
-        if self.left.peek()?.newest > index { self.left.pop() } else { None }
+    /// Pops the conversation with the newest message, unless that is before the entry `first`.
+    fn pop_from(&mut self, first: u64) -> Option<Cursor> {
+        if self.left.peek()?.newest >= first { self.left.pop() } else { None }
     }
 
-    /// The number of messages visited, matching or not.
+    /// The number of log entries that the steps have covered.
     #[must_use]
-    pub const fn passed(&self) -> usize {
+    pub const fn passed(&self) -> u64 {
         self.passed
     }
 
-    /// The `before` cursor that resumes this scan, or `None` if it is complete.
+    /// The `before` cursor that resumes this scan, or `None` if it is complete. It does not depend on the candidates,
+    /// because those reflect the words of other conversations.
     #[must_use]
     pub fn next(&self) -> Option<MessageId> {
-        self.left.peek().map(|left| MessageId(left.newest + 1))
+        (!self.remaining.is_empty()).then_some(MessageId(self.remaining.end))
     }
 }
 

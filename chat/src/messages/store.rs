@@ -171,7 +171,7 @@ impl Posts {
         &self,
         seq: u64,
         last: u64,
-    ) -> impl Iterator<Item = (u64, u64, Option<RangeInclusive<u64>>)> {
+    ) -> impl DoubleEndedIterator<Item = (u64, u64, Option<RangeInclusive<u64>>)> {
         (seq / BLOCK_MESSAGES..last.div_ceil(BLOCK_MESSAGES)).map(move |number| {
             let before = number * BLOCK_MESSAGES;
             let texts = self.blocks.get(&(before + 1)).map(|block| block.texts.clone());

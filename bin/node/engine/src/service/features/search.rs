@@ -40,7 +40,7 @@ use crate::{
 /// Maximum searches that are running or queued.
 pub(crate) const WAITING_MAX: usize = 64;
 /// Messages between two points at which a request may pause, plus one step. The next request continues from there.
-const PAUSE_MESSAGES: usize = 1 << 19;
+const PAUSE_ENTRIES: u64 = 1 << 19;
 /// A request pauses at the first such point after it has run for this long.
 const PAUSE_AFTER: Duration = Duration::from_millis(250);
 /// A search starts further steps for this long before it lets another one run.
@@ -147,20 +147,20 @@ struct SearchCursor {
 struct Pause {
     not_before: Instant,
     /// The number of scanned messages at the next point at which the request may pause.
-    at_messages: usize,
+    at_entries: u64,
 }
 
 impl Pause {
     fn new(now: Instant) -> Self {
-        Self { not_before: now + PAUSE_AFTER, at_messages: PAUSE_MESSAGES }
+        Self { not_before: now + PAUSE_AFTER, at_entries: PAUSE_ENTRIES }
     }
 
     /// Whether to pause after `scanned` messages.
-    fn is_due(&mut self, scanned: usize, now: Instant) -> bool {
-        if scanned < self.at_messages {
+    fn is_due(&mut self, scanned: u64, now: Instant) -> bool {
+        if scanned < self.at_entries {
             return false;
         }
-        self.at_messages = scanned + PAUSE_MESSAGES;
+        self.at_entries = scanned + PAUSE_ENTRIES;
         now >= self.not_before
     }
 }
@@ -418,7 +418,7 @@ mod tests {
 
     #[test]
     fn only_a_slow_request_pauses_and_only_at_fixed_points() {
-        let (start, point) = (Instant::now(), PAUSE_MESSAGES);
+        let (start, point) = (Instant::now(), PAUSE_ENTRIES);
         let (mut pause, late) = (Pause::new(start), start + PAUSE_AFTER);
         assert!(!pause.is_due(point - 1, late), "before the first point");
         assert!(!pause.is_due(point, start), "a fast request continues");
