@@ -53,7 +53,7 @@ use replicated_log::{ChangeError, Internals, ReplicatedLog};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 pub use self::{
-    admission::{concurrency, login_throttle, shares},
+    admission::{concurrency, login_throttle, shares, text_pool},
     context::{Freshness, RequestContext},
     error::{Kind, ServiceError},
     features::{
@@ -209,6 +209,7 @@ struct Shared {
     presence: Hub,
     relay: bot_sockets::relay::Relay,
     page_reads: shares::FairLock,
+    text_pool: Arc<text_pool::TextPool>,
     /// Allows one point-in-time read at a time.
     point_in_time_lock: shares::FairLock,
     rebuilt_state: Arc<point_in_time::RebuiltState>,
@@ -258,6 +259,7 @@ impl Service {
             presence: Hub::default(),
             relay: bot_sockets::relay::Relay::default(),
             page_reads: shares::FairLock::for_holders(PAGE_READS_MAX),
+            text_pool: Arc::default(),
             point_in_time_lock: shares::FairLock::default(),
             rebuilt_state: Arc::default(),
             highlight_lock: shares::FairLock::default(),

@@ -9,6 +9,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
+use engine::service::text_pool::TextShare;
 use flate2::{Compression, write::GzEncoder};
 
 use crate::access::Access;
@@ -27,7 +28,7 @@ pub(crate) async fn middleware(request: Request, next: Next) -> Response {
         return response;
     }
     let (mut parts, body) = response.into_parts();
-    let Ok(compressed) = gzip(body).await else {
+    let Ok(compressed) = gzip(body, parts.extensions.remove()).await else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     parts.headers.remove(header::CONTENT_LENGTH);
@@ -36,15 +37,19 @@ pub(crate) async fn middleware(request: Request, next: Next) -> Response {
 }
 
 /// Fails only while the runtime shuts down, because the body is in memory.
-async fn gzip(body: Body) -> io::Result<Vec<u8>> {
+async fn gzip(body: Body, share: Option<TextShare>) -> io::Result<Vec<u8>> {
     let plain = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?;
-    // A page of long messages takes tens of milliseconds.
-    tokio::task::spawn_blocking(move || {
+    let bytes = plain.len();
+    let compress = move || {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::new(3));
         encoder.write_all(&plain)?;
         encoder.finish()
-    })
-    .await?
+    };
+    match share {
+        // A page of long messages takes tens of milliseconds, so it counts against its reader's share.
+        Some(share) => share.run(bytes, compress).await,
+        None => tokio::task::spawn_blocking(compress).await?,
+    }
 }
 
 /// Whether a request's `Accept-Encoding` allows a coding.

@@ -36,6 +36,7 @@ mod openapi;
 mod origin;
 pub mod parsers;
 mod range;
+mod render;
 mod request;
 #[cfg(test)]
 mod schema;
@@ -255,7 +256,7 @@ struct ApiState {
     sockets: WebSocketTimeouts,
     cluster_status: ws::StatusPublisher,
     proxy: ws::ProxyDetector,
-    frame_cache: ws::FrameCache,
+    frame_cache: Arc<ws::FrameCache>,
     shutdown: watch::Receiver<bool>,
     /// Never sent on. Shutdown waits until every handle has been dropped.
     _alive: mpsc::Sender<!>,
@@ -297,7 +298,7 @@ impl Api {
             sockets: options.sockets,
             cluster_status,
             proxy: ws::ProxyDetector::default(),
-            frame_cache: ws::FrameCache::default(),
+            frame_cache: Arc::default(),
             shutdown,
             _alive: alive,
         }))

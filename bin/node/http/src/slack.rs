@@ -63,7 +63,7 @@ pub(crate) fn is_route(request: &Request) -> bool {
 
 async fn method(State(api): State<Api>, request: Request) -> Response {
     let result = async {
-        let (call, _held) = admit(&api, &request, BODY_BYTES_MAX)?;
+        let (call, held) = admit(&api, &request, BODY_BYTES_MAX)?;
         let name = request
             .uri()
             .path()
@@ -71,15 +71,20 @@ async fn method(State(api): State<Api>, request: Request) -> Response {
             .trim_start_matches('/')
             .to_owned();
         let bearer = bearer(request.headers())?.map(str::to_owned);
-        slack_api::call(call, &name, bearer.as_deref(), &arguments(&api, request).await?).await
+        let arguments = arguments(&api, request, &held.1).await?;
+        slack_api::call(call, &name, bearer.as_deref(), &arguments).await
     };
-    ([SCOPES], finish(result.await, StatusCode::OK)).into_response()
+    let response = match result.await {
+        Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
+        Err(error) => finish(Err(error), StatusCode::OK),
+    };
+    ([SCOPES], response).into_response()
 }
 
 async fn respond(State(api): State<Api>, request: Request) -> Response {
     let result = async {
-        let ((call, _held), ticket) = (admit(&api, &request, BODY_BYTES_MAX)?, ticket(&request));
-        slack_api::respond(call, &ticket, &arguments(&api, request).await?).await?;
+        let ((call, held), ticket) = (admit(&api, &request, BODY_BYTES_MAX)?, ticket(&request));
+        slack_api::respond(call, &ticket, &arguments(&api, request, &held.1).await?).await?;
         Ok(json!({"ok": true}))
     };
     finish(result.await, StatusCode::BAD_REQUEST)
@@ -221,12 +226,26 @@ fn ticket(request: &Request) -> String {
     fields.find_map(|field| field.strip_prefix("ticket=")).unwrap_or_default().to_owned()
 }
 
-async fn arguments(api: &Api, request: Request) -> Result<Arguments, Error> {
+async fn arguments(api: &Api, request: Request, client: &InFlight) -> Result<Arguments, Error> {
     let boundary = boundary(request.headers());
     let query = request.uri().query().unwrap_or_default().to_owned();
     let body =
         request::read_body(request, api, BODY_BYTES_MAX as u64).await.map_err(slack_error)?;
-    let Some(boundary) = boundary else { return Arguments::parse(&query, &body) };
+    let (call, bytes) = (api.call(), body.len());
+    let parse = move || match boundary {
+        None => Arguments::parse(&query, &body),
+        Some(boundary) => {
+            let fields = form_fields(body, boundary).now_or_never();
+            let fields =
+                fields.ok_or_else(|| Error::new("invalid_form_data", "incomplete form"))?;
+            Arguments::parse(&query, fields?.to_string().as_bytes())
+        }
+    };
+    call.run_text_job(client.account(), bytes, parse).await?
+}
+
+/// Reads a multipart form. It never waits, because the body is in memory.
+async fn form_fields(body: Vec<u8>, boundary: String) -> Result<Value, Error> {
     let invalid =
         |error: &dyn std::fmt::Display| Error::new("invalid_form_data", error.to_string());
     let body = futures_util::stream::iter([Ok::<_, !>(body)]);
@@ -236,7 +255,7 @@ async fn arguments(api: &Api, request: Request) -> Result<Arguments, Error> {
         let value = field.bytes().await.map_err(|it| invalid(&it))?;
         fields.insert(name, str::from_utf8(&value).map_err(|it| invalid(&it))?.into());
     }
-    Arguments::parse(&query, Value::from(fields).to_string().as_bytes())
+    Ok(fields.into())
 }
 
 /// The boundary of a multipart form.

@@ -48,8 +48,9 @@ use echo::{PendingEchoes, SendAck};
 use engine::{
     config::size,
     service::{
-        BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
-        concurrency::KeyPermit, presence::PresenceSession, subscription::Resume,
+        BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Sent,
+        Subscription, concurrency::KeyPermit, presence::PresenceSession, subscription::Resume,
+        text_pool::TextShare,
     },
 };
 use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};
@@ -72,9 +73,13 @@ use super::{
     auth,
     error::ApiError,
     limits,
+    render::job_bytes,
     request::{Params, Remote, parse},
     wire::{self, Format},
 };
+
+/// The result of a send, with its request id.
+type SendOutcome = (RequestId, Result<Sent, ApiError>);
 
 /// An authenticated client and the start of its subscription.
 struct Subscriber {
@@ -246,6 +251,7 @@ async fn begin<'a>(
             caller,
             subscription,
             presence,
+            text_share: api.service.text_share(caller.account),
             format,
             echoes,
             is_quiet,
@@ -284,6 +290,7 @@ struct Connection<'a> {
     caller: Caller,
     subscription: Subscription,
     presence: PresenceSession,
+    text_share: TextShare,
     format: Format,
     echoes: PendingEchoes,
     is_quiet: Arc<AtomicBool>,
@@ -319,8 +326,8 @@ impl Connection<'_> {
                 last_received = Instant::now();
             }
             tokio::select! {
-                Some(ack) = sends.next(), if !sends.is_empty() => {
-                    socket.feed_text(self.echoes.insert(ack?)).await?;
+                Some(outcome) = sends.next(), if !sends.is_empty() => {
+                    self.write_ack(outcome, socket).await?;
                     self.write_acks(&mut sends, socket).await?;
                     self.write_ready_events(socket).await?;
                 }
@@ -338,14 +345,14 @@ impl Connection<'_> {
                 message = socket.receive(), if has_capacity && !is_shutting_down => {
                     last_received = Instant::now();
                     let Some(text) = text_of(self.api, message)? else { continue };
-                    match self.on_frame(text.as_bytes(), requests) {
+                    match self.on_frame(text.as_bytes(), requests).await {
                         Ok(send) => sends.extend(send),
                         Err(api_error) => socket.feed_text(failed(text.as_bytes(), api_error)?).await?,
                     }
                 }
                 Some(event) = timer_events.next() => match event {
                     TimerEvent::ClusterStatus(status) => socket.feed_text(status).await?,
-                    TimerEvent::Presence => Box::pin(presence::write(&mut self.presence, socket)).await?,
+                    TimerEvent::Presence => Box::pin(presence::write(&mut self.presence, socket, &self.text_share)).await?,
                     TimerEvent::Ping(_) if last_received.elapsed() > self.api.sockets.idle_timeout.max(2 * ping_interval) => {
                         return Err(CloseReason::Disconnected);
                     }
@@ -366,13 +373,24 @@ impl Connection<'_> {
     /// Adds all acknowledgements that are ready to the current write.
     async fn write_acks(
         &mut self,
-        sends: &mut (impl Stream<Item = Result<SendAck, CloseReason>> + Unpin),
+        sends: &mut (impl Stream<Item = SendOutcome> + Unpin),
         socket: &mut Socket,
     ) -> Result<(), CloseReason> {
-        while let Some(Some(ack)) = sends.next().now_or_never() {
-            socket.feed_text(self.echoes.insert(ack?)).await?;
+        while let Some(Some(outcome)) = sends.next().now_or_never() {
+            self.write_ack(outcome, socket).await?;
         }
         Ok(())
+    }
+
+    async fn write_ack(
+        &mut self,
+        (request, sent): SendOutcome,
+        socket: &mut Socket,
+    ) -> Result<(), CloseReason> {
+        let format = self.format;
+        let bytes = job_bytes(format, sent.iter().map(|sent| &sent.message));
+        let ack = self.text_share.run(bytes, move || SendAck::of(request, sent, format)).await?;
+        socket.feed_text(self.echoes.insert(ack)).await
     }
 
     /// Adds the events that are ready to the current write.
@@ -397,13 +415,9 @@ impl Connection<'_> {
                     break;
                 }
                 for message in messages {
-                    let (index, message) = (
-                        message.id.0,
-                        crate::api::messages::Message::from(message).in_format(self.format),
-                    );
-                    socket
-                        .feed(&ServerFrame::Message { cursor: index.to_string(), message })
-                        .await?;
+                    let index = message.id.0;
+                    let frame = self.event_frame(index, ClientEvent::Message(message), false);
+                    socket.feed_text(frame.await?).await?;
                     self.subscription.written(index);
                 }
                 socket.flush().await?;
@@ -429,11 +443,7 @@ impl Connection<'_> {
                     if matches!(what, ClientEvent::Preference { .. }) {
                         self.presence.reload_preference();
                     }
-                    let text = ServerFrame::of(index, what, self.format).json()?.into();
-                    if is_for_all {
-                        frame_cache.insert(index, self.format, &text);
-                    }
-                    Some(text)
+                    Some(Box::pin(self.event_frame(index, what, is_for_all)).await?)
                 }
             };
             if let Some(text) = text {
@@ -447,18 +457,47 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Serializes an event. If it looks the same to everyone, other sockets reuse its frame.
+    fn event_frame(
+        &self,
+        index: u64,
+        event: ClientEvent,
+        is_for_all: bool,
+    ) -> impl Future<Output = Result<Utf8Bytes, CloseReason>> {
+        let (format, cache) = (self.format, is_for_all.then(|| Arc::clone(&self.api.frame_cache)));
+        let (bytes, may_reuse) =
+            if let ClientEvent::Message(message) | ClientEvent::Edited(message) = &event {
+                // A cached frame may name files that have expired.
+                (job_bytes(format, [message]), message.details.expired_files == 0)
+            } else {
+                (0, false)
+            };
+        self.text_share.run(bytes, move || {
+            // Another socket may have serialized the message while this one waited.
+            let reusable = cache.as_ref().filter(|_| may_reuse);
+            if let Some(text) = reusable.and_then(|cache| cache.of(index, format)) {
+                return Ok(text);
+            }
+            let text = ServerFrame::of(index, event, format).json()?.into();
+            cache.iter().for_each(|cache| cache.insert(index, format, &text));
+            Ok(text)
+        })
+    }
+
     /// Handles a client frame, and returns the send that it started, if any.
-    fn on_frame(
+    async fn on_frame(
         &mut self,
         text: &[u8],
         requests: &Requests,
-    ) -> Result<Option<impl Future<Output = Result<SendAck, CloseReason>> + use<>>, ApiError> {
+    ) -> Result<Option<impl Future<Output = SendOutcome> + use<>>, ApiError> {
         let frame: ClientFrame = parse(text)?;
         if self.caller.is_guest && !frame.is_open_to_guests() {
             return Err(chat::Rejection::NotForGuests.into());
         }
         match frame {
-            ClientFrame::Send(params) => return self.begin_send(params, text.len()).map(Some),
+            ClientFrame::Send(params) => {
+                return self.begin_send(params, text.len()).await.map(Some);
+            }
             ClientFrame::Request(request) => requests.start(request),
             ClientFrame::Watch { users } => self.presence.watch(users)?,
             ClientFrame::Viewing { conversation } => self.presence.view(conversation.as_deref()),
@@ -475,11 +514,11 @@ impl Connection<'_> {
     }
 
     /// Starts a send. It is queued before this returns, so log order matches frame order.
-    fn begin_send(
-        &self,
+    async fn begin_send(
+        &mut self,
         params: SendFrame,
         frame_bytes: usize,
-    ) -> Result<impl Future<Output = Result<SendAck, CloseReason>> + use<>, ApiError> {
+    ) -> Result<impl Future<Output = SendOutcome> + use<>, ApiError> {
         let bytes = frame_bytes.max(limits::REQUEST_BYTES_MIN);
         let account_permit = self.api.service.charge_account(self.caller.account, bytes)?;
         let permit = self.api.service.reserve(bytes)?;
@@ -487,11 +526,10 @@ impl Connection<'_> {
         let Send { request_id, message } = params.split();
         let request = RequestId::parse(&request_id)?;
         let call = self.call.until(Instant::now() + self.api.request_timeout);
-        let sending = call.send(self.caller, request, &Draft::from(message));
-        let format = self.format;
+        let sending = call.queue_send(self.caller, request, &Draft::from(message)).await;
         Ok(sending.map(move |sent| {
             drop((permit, account_permit));
-            SendAck::of(request, sent.map_err(ApiError::from), format)
+            (request, sent.map_err(ApiError::from))
         }))
     }
 }

@@ -3,7 +3,7 @@
 //! A form has only strings, so each accessor also takes its type as text. Unknown arguments are ignored, because
 //! libraries add their own.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use serde_json::{Map, Value};
 use slack_format::id::parse_ts;
@@ -19,12 +19,17 @@ const ARRAYS: [(&str, &str); 3] = [
 
 /// The arguments of one call.
 #[derive(Clone, Default)]
-pub struct Arguments(Map<String, Value>);
+pub struct Arguments {
+    /// Shared with the job that converts them.
+    fields: Arc<Map<String, Value>>,
+    /// The size of the request.
+    bytes: usize,
+}
 
 /// Omits the values, because one may be a token.
 impl fmt::Debug for Arguments {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(to, "{} arguments", self.0.len())
+        write!(to, "{} arguments", self.fields.len())
     }
 }
 
@@ -37,23 +42,22 @@ impl Arguments {
         let not_text = |_| Error::new("invalid_charset", "the request must be in UTF-8");
         let body = words::decode(body).map_err(not_text)?;
         let body = body.trim();
-        let mut arguments = Self::default();
-        arguments.add_form(query);
+        let mut fields: Map<_, _> = form_fields(query).collect();
         if body.starts_with(['{', '[']) {
             let invalid = |error| {
                 Error::new("invalid_json", format!("the body is not a JSON object: {error}"))
             };
             let repaired = |_| serde_json::from_str(&slack_format::history::repair_json(body));
-            arguments.0.extend(
+            fields.extend(
                 serde_json::from_str::<Map<_, _>>(body).or_else(repaired).map_err(invalid)?,
             );
         } else {
-            arguments.add_form(body);
+            fields.extend(form_fields(body));
         }
         // In an update, an empty text removes the text, whereas a missing one keeps it.
-        arguments.0.retain(|name, value| !value.is_null() && (value != "" || name == "text"));
+        fields.retain(|name, value| !value.is_null() && (value != "" || name == "text"));
         for (name, code) in ARRAYS {
-            let Some(value) = arguments.0.get_mut(name) else { continue };
+            let Some(value) = fields.get_mut(name) else { continue };
             if let Value::String(text) = value {
                 *value = serde_json::from_str(text).unwrap_or(Value::Bool(false));
             }
@@ -61,16 +65,15 @@ impl Arguments {
                 return Err(Error::new(code, format!("`{name}` must be a JSON array")));
             }
         }
-        Ok(arguments)
+        Ok(Self { fields: Arc::new(fields), bytes: query.len() + body.len() })
     }
 
-    fn add_form(&mut self, form: &str) {
-        let fields = form_urlencoded::parse(form.as_bytes());
-        self.0.extend(fields.map(|(name, value)| (name.into_owned(), value.into())));
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(crate) fn text(&self, name: &str) -> Result<Option<&str>, Error> {
-        let value = self.0.get(name);
+        let value = self.fields.get(name);
         value.map(|it| it.as_str().ok_or_else(|| Error::invalid(name, "a string"))).transpose()
     }
 
@@ -80,7 +83,7 @@ impl Arguments {
 
     /// A scalar as a form would have it.
     fn scalar(&self, name: &str) -> Option<String> {
-        self.0
+        self.fields
             .get(name)
             .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
     }
@@ -120,7 +123,7 @@ impl Arguments {
 
     /// The items of an array of strings, or of a string with commas.
     pub(crate) fn list(&self, name: &str) -> Result<Vec<&str>, Error> {
-        if let Some(Value::Array(items)) = self.0.get(name) {
+        if let Some(Value::Array(items)) = self.fields.get(name) {
             let invalid = || Error::invalid(name, "a list of strings");
             return items.iter().map(|item| item.as_str().ok_or_else(invalid)).collect();
         }
@@ -129,7 +132,7 @@ impl Arguments {
     }
 
     pub(crate) fn array(&self, name: &str) -> &[Value] {
-        self.0.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+        self.fields.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 
     /// The arguments that describe a message. Its text is the argument `text_name`.
@@ -137,13 +140,17 @@ impl Arguments {
         let parts = ["markdown_text", "blocks", "attachments", "username"].map(|name| (name, name));
         let parts = parts.into_iter().chain([("text", text_name)]);
         let mut payload: Value =
-            parts.filter_map(|(key, name)| Some((key, self.0.get(name)?.clone()))).collect();
+            parts.filter_map(|(key, name)| Some((key, self.fields.get(name)?.clone()))).collect();
         payload["mrkdwn"] = self.flag("mrkdwn")?.into();
         payload["link_names"] = (self.is_set("link_names") == Ok(true)
             || self.text("parse") == Ok(Some("full")))
         .into();
         Ok(payload)
     }
+}
+
+fn form_fields(form: &str) -> impl Iterator<Item = (String, Value)> {
+    form_urlencoded::parse(form.as_bytes()).map(|(name, value)| (name.into_owned(), value.into()))
 }
 
 #[cfg(test)]

@@ -50,6 +50,7 @@ pub struct Request {
 }
 
 /// An authenticated request of a bot.
+#[derive(Clone)]
 struct Bot {
     request: Request,
     caller: Caller,
@@ -94,6 +95,26 @@ impl Request {
 impl Bot {
     const fn context(&self) -> &RequestContext {
         &self.request.context
+    }
+
+    /// Runs work on `bytes` of text on the text pool, unless the bot has too much waiting there.
+    async fn try_on_pool<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let bot = self.clone();
+        Ok(self.context().run_text_job(self.caller.account, bytes, move || work(&bot)).await?)
+    }
+
+    /// Like [`try_on_pool`](Self::try_on_pool), for an event or the response to a write, which cannot be refused.
+    async fn on_pool<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let bot = self.clone();
+        self.context().text_share(self.caller.account).run(bytes, move || work(&bot)).await
     }
 
     /// The request id of the request's write.

@@ -27,7 +27,7 @@ pub const ADDED_METHODS: [&str; 8] = [
     "users.profile.get",
 ];
 
-/// Calls a method, and returns the body of the response. Without a `bearer` token, the argument `token` has it.
+/// Calls a method, and returns the JSON of the response. Without a `bearer` token, the argument `token` has it.
 ///
 /// # Errors
 /// The method does not exist or fails.
@@ -36,7 +36,7 @@ pub async fn call(
     name: &str,
     bearer: Option<&str>,
     arguments: &Arguments,
-) -> Result<Value, Error> {
+) -> Result<String, Error> {
     let token = bearer.or(arguments.text("token")?);
     let token = token.ok_or_else(|| Error::new("not_authed", "the request has no token"))?;
     let bot = &request.bot(token).await?;
@@ -49,18 +49,18 @@ pub async fn call(
         "chat.postEphemeral" => messages::post_ephemeral(bot, arguments).await,
         "chat.postMessage" => messages::post(bot, arguments).await,
         "chat.update" => messages::update(bot, arguments).await,
-        "conversations.history" => history::history(bot, arguments).await,
+        "conversations.history" => return history::history(bot, arguments).await,
         "conversations.info" => conversations::info(bot, arguments),
         "conversations.join" => conversations::join(bot, arguments).await,
         "conversations.list" => conversations::list(bot, arguments, None).await,
         "conversations.members" => conversations::members(bot, arguments),
         "conversations.open" => conversations::open(bot, arguments).await,
-        "conversations.replies" => history::replies(bot, arguments).await,
+        "conversations.replies" => return history::replies(bot, arguments).await,
         "files.completeUploadExternal" => files::complete(bot, arguments).await,
         "files.getUploadURLExternal" => files::begin(bot, arguments).await,
         "files.info" => files::info(bot, arguments),
         "pins.add" => pins::change(bot, arguments, true).await,
-        "pins.list" => pins::list(bot, arguments).await,
+        "pins.list" => return pins::list(bot, arguments).await,
         "pins.remove" => pins::change(bot, arguments, false).await,
         "reactions.add" => messages::react(bot, arguments, true).await,
         "reactions.get" => messages::reactions(bot, arguments).await,
@@ -78,7 +78,12 @@ pub async fn call(
             ))
         }
     };
-    Ok(merged(json!({"ok": true}), response?))
+    Ok(success(response?))
+}
+
+/// Serializes a response. The methods that list messages call it themselves, on the text pool.
+fn success(response: Value) -> String {
+    merged(json!({"ok": true}), response).to_string()
 }
 
 fn open_connection(bot: &Bot) -> Result<Value, Error> {

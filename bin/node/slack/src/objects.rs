@@ -5,7 +5,10 @@
 use chat::{
     AccountId, AccountView, FileView, MessageView, Role, export::DELETED_AUTHOR, limits::SECOND_US,
 };
-use engine::service::slack::{ConversationKey, escape};
+use engine::service::{
+    slack::{ConversationKey, escape},
+    text_pool::text_bytes,
+};
 use serde_json::{Value, json};
 use slack_format::{
     emoji::reaction_name,
@@ -117,6 +120,13 @@ impl Bot {
         merged(common, own)
     }
 
+    /// Runs [`message_json`](Self::message_json) on the text pool.
+    pub(crate) async fn render(&self, conversation: &Conversation, message: MessageView) -> Value {
+        let (conversation, bytes) = (conversation.clone(), text_bytes([&message]));
+        self.on_pool(bytes, move |bot| bot.message_json(&conversation, &message)).await
+    }
+
+    /// Parses the message's text, so it belongs on the text pool.
     pub(crate) fn message_json(&self, conversation: &Conversation, message: &MessageView) -> Value {
         let (author, details, own_ts) =
             (self.account_id(&message.author), &message.details, ts(message.time_us));

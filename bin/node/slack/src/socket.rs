@@ -275,10 +275,16 @@ impl Socket {
             Value::String(text) => json!({"text": text}).to_string(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => String::new(),
         };
+        // The conversion needs a deadline that has not passed.
+        self.renew_deadline();
         // Only the bot's own token can post buttons. If it cannot post here, the reply goes to the caller.
         if let Ok(arguments) = Arguments::parse("", reply.as_bytes())
             && arguments.text("response_type") == Ok(Some("in_channel"))
-            && self.bot.convert(&arguments, "text").is_ok_and(|it| !it.layout.buttons.is_empty())
+            && self
+                .bot
+                .convert(&arguments, "text")
+                .await
+                .is_ok_and(|it| !it.layout.buttons.is_empty())
         {
             self.renew_deadline();
             if self

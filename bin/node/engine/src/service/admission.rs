@@ -6,4 +6,5 @@ pub(super) mod disk_quota;
 pub mod login_throttle;
 pub(super) mod rate_limit;
 pub mod shares;
+pub mod text_pool;
 pub(super) mod upload_pacing;

@@ -91,9 +91,11 @@ impl RequestContext {
         filter: &MessageFilter,
         before: Option<MessageId>,
     ) -> Result<MessageScan, Rejection> {
-        let scan = self.read_state(|state| state.scan(reader, filter, before))?;
+        // A scan starts with a look at every conversation, which is too long for the state's lock.
+        let scan = self.read_state(State::clone).scan(reader, filter, before)?;
         let Some(earlier) = &self.earlier else { return Ok(scan) };
-        Ok(self.service.inner.fold.state().refreshed(scan, reader, earlier.state.applied()))
+        let current = State::clone(&self.service.inner.fold.state());
+        Ok(current.refreshed(scan, reader, earlier.state.applied()))
     }
 }
 

@@ -20,6 +20,9 @@ use crate::{
 /// Time allowed for in-flight entries to reach a node whose disk is full.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(100);
 
+/// A larger page is decoded on the blocking pool even if it is in memory.
+const INLINE_PAGE_BYTES_MAX: usize = 256 << 10;
+
 /// The reason why a read failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum ReadError {
@@ -153,9 +156,11 @@ impl Service {
         reader: AccountId,
         indexes: Vec<u64>,
     ) -> Result<BTreeMap<u64, Command>, ReadError> {
+        let mut bytes_left = INLINE_PAGE_BYTES_MAX;
         let cached = |index: &u64| {
             let entry = self.inner.store.reader.cached_entry(*index)?;
             (entry.kind == wal::EntryKind::Command).then_some(())?;
+            bytes_left = bytes_left.checked_sub(entry.payload.len())?;
             Some((*index, command_of(&entry).ok()?.1))
         };
         if let Some(commands) = indexes.iter().map(cached).collect() {

@@ -1,6 +1,6 @@
 //! The activity feed: the messages that mention you or have one of your keywords, and the reactions to your own.
 
-use axum::Json;
+use axum::response::Response;
 use chat::MessageId;
 use engine::service::activity::Mention;
 use serde::Deserialize;
@@ -9,6 +9,7 @@ use super::messages::Message;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::Params,
     wire::{Format, InboxQuery, Page, ReactionFormat},
 };
@@ -47,33 +48,45 @@ super::table! {
 async fn mentions(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     let (items, next) = call.mentions(caller, params.after.map(MessageId), params.limit).await?;
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
-    let json = |Mention { message, unread }| render(message.into()).with_unread(unread);
-    let items = items.into_iter().map(json).collect();
-    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+    let json = move |Mention { message, unread }| render(message.into()).with_unread(unread);
+    let bytes = job_bytes(params.format, items.iter().map(|item| &item.message));
+    let body = move || Page {
+        items: items.into_iter().map(json).collect(),
+        next: next.map(|id| id.to_string()),
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 async fn keyword_matches(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     let (items, next) =
         call.keyword_matches(caller, params.after.map(MessageId), params.limit).await?;
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
-    let items = items.into_iter().map(|message| render(message.into())).collect();
-    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+    let bytes = job_bytes(params.format, &items);
+    let body = move || Page {
+        items: items.into_iter().map(Message::from).map(render).collect(),
+        next: next.map(|id| id.to_string()),
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 async fn reacted_messages(
     Reader { caller, call }: Reader,
     Params(params): Params<ReactedQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     let items = call.reacted_messages(caller, params.limit).await?;
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
-    let items = items.into_iter().map(|message| render(message.into())).collect();
-    Ok(Json(Page { items, next: None }))
+    let bytes = job_bytes(params.format, &items);
+    let body = move || Page {
+        items: items.into_iter().map(Message::from).map(render).collect(),
+        next: None,
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 /// The query of `GET /v1/me/reactions`.

@@ -80,7 +80,7 @@ async fn set_command(
 
 async fn run_command(
     State(api): State<Api>,
-    Writer { call, .. }: Writer,
+    Writer { call, caller }: Writer,
     headers: HeaderMap,
     key: Key,
     Segment(name): Segment,
@@ -88,7 +88,12 @@ async fn run_command(
 ) -> Result<Json<CommandResult>, ApiError> {
     let token = bearer(&api, &headers)?.ok_or(Rejection::SessionEnded)?;
     let reply = call.run_slash_command(token, key.id, &name, &params.to, &params.text).await?;
-    Ok(Json(reply.into()))
+    let bytes = match &reply {
+        CommandReply::Posted | CommandReply::Ephemeral(None) => 0,
+        CommandReply::Ephemeral(Some(message)) => message.text.len(),
+        CommandReply::WithButtons(view) => view.message.text.len(),
+    };
+    Ok(Json(call.text_share(caller.account).run(bytes, || reply.into()).await))
 }
 
 async fn remove_command(

@@ -1,6 +1,6 @@
 //! Conversation history and the conversation list.
 
-use axum::Json;
+use axum::response::Response;
 use chat::{Target, Window};
 use engine::{
     service,
@@ -16,6 +16,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::{Params, Segment},
     wire::{Format, InboxQuery, Page, ReactionFormat},
 };
@@ -46,7 +47,7 @@ async fn channel_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(params): Params<HistoryQuery>,
-) -> Result<Json<History>, ApiError> {
+) -> Result<Response, ApiError> {
     history(&call, caller, &service::channel(&name)?, &params).await
 }
 
@@ -54,19 +55,23 @@ async fn direct_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(params): Params<HistoryQuery>,
-) -> Result<Json<History>, ApiError> {
+) -> Result<Response, ApiError> {
     history(&call, caller, &service::user(&name)?, &params).await
 }
 
 async fn conversations(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,
-) -> Result<Json<Page<Conversation>>, ApiError> {
+) -> Result<Response, ApiError> {
     let (items, next) = call.conversations(caller, params.after, params.limit).await?;
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
-    let in_format = |item: Conversation| Conversation { last: item.last.map(&render), ..item };
-    let items = items.into_iter().map(Conversation::from).map(in_format).collect();
-    Ok(Json(Page { items, next: next.map(|activity| activity.to_string()) }))
+    let bytes = job_bytes(params.format, items.iter().flat_map(|item| &item.last));
+    let body = move || {
+        let in_format = |item: Conversation| Conversation { last: item.last.map(&render), ..item };
+        let items = items.into_iter().map(Conversation::from).map(in_format).collect();
+        Page { items, next: next.map(|activity| activity.to_string()) }
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 async fn history(
@@ -74,7 +79,7 @@ async fn history(
     caller: Caller,
     to: &Target,
     params: &HistoryQuery,
-) -> Result<Json<History>, ApiError> {
+) -> Result<Response, ApiError> {
     let window = window(params)?;
     let page = match params.thread {
         Some(seq) => call.thread(caller, to, seq, window, params.limit).await?,
@@ -83,14 +88,14 @@ async fn history(
         }
         None => call.history(caller, to, window, params.limit).await?,
     };
-    let marker = page.thread_marker;
+    let (marker, bytes) = (page.thread_marker, job_bytes(params.format, &page.items));
     let mut page = History::from(page);
     if params.thread.is_some() {
         (page.following, page.read_upto) = (Some(marker.is_some()), Some(marker.unwrap_or(0)));
     }
     let render = Message::renderer(call, caller, params.format, params.reactions)?;
-    page.items = page.items.into_iter().map(render).collect();
-    Ok(Json(page))
+    let body = move || History { items: page.items.into_iter().map(render).collect(), ..page };
+    respond(call, caller, bytes, body).await
 }
 
 /// Returns the history window that a query selects.

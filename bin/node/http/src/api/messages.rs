@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use axum::{Json, http::StatusCode};
+use axum::{
+    Json,
+    http::StatusCode,
+    response::{IntoResponse as _, Response},
+};
 use chat::{DELETED_USER, FileId, MessageId, MessageView, Rejection, RequestId};
 use engine::{
     clock::utc::rfc3339,
@@ -19,6 +23,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::{Body, Key, Params, Segment},
     wire::{
         Format, FormatQuery, Id, Page, ReactionFormat, ReadQuery, is_false, is_zero, ordered_map,
@@ -105,8 +110,10 @@ async fn get_message(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
     Params(params): Params<FormatQuery>,
-) -> Result<Json<Message>, ApiError> {
-    Ok(Json(Message::from(call.message(caller, message_id(&id)?).await?).in_format(params.format)))
+) -> Result<Response, ApiError> {
+    let message = call.message(caller, message_id(&id)?).await?;
+    let bytes = job_bytes(params.format, [&message]);
+    respond(&call, caller, bytes, move || Message::from(message).in_format(params.format)).await
 }
 
 async fn highlights(
@@ -152,9 +159,13 @@ async fn preview(
     caller: Caller,
     _: Key,
     Body(params): Body<PreviewText>,
-) -> Result<Json<Preview>, ApiError> {
-    let (rich, groups) = call.preview(caller, &params.text)?;
-    Ok(Json(Preview { rich, groups }))
+) -> Result<Response, ApiError> {
+    let (context, bytes) = (call.clone(), params.text.len());
+    let respond = move || {
+        let (rich, groups) = context.preview(caller, &params.text)?;
+        Ok(Json(Preview { rich, groups }).into_response())
+    };
+    call.run_text_job(caller.account, bytes, respond).await?
 }
 
 /// The request body of `POST /v1/preview`.

@@ -1,6 +1,6 @@
 //! Pinned messages.
 
-use axum::Json;
+use axum::{Json, response::Response};
 use chat::Target;
 use engine::{
     service,
@@ -15,6 +15,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::{Key, Params, Segment},
     wire::{Format, FormatQuery, Page},
 };
@@ -71,7 +72,7 @@ async fn channel_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(params): Params<FormatQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     pins(&call, caller, &service::channel(&name)?, params.format).await
 }
 
@@ -79,7 +80,7 @@ async fn direct_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(params): Params<FormatQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     pins(&call, caller, &service::user(&name)?, params.format).await
 }
 
@@ -88,12 +89,10 @@ async fn pins(
     caller: Caller,
     to: &Target,
     format: Format,
-) -> Result<Json<Page<Message>>, ApiError> {
-    let items = call
-        .pins(caller, to)
-        .await?
-        .into_iter()
-        .map(|view| Message::from(view).in_format(format))
-        .collect();
-    Ok(Json(Page { items, next: None }))
+) -> Result<Response, ApiError> {
+    let items = call.pins(caller, to).await?;
+    let json = move |view| Message::from(view).in_format(format);
+    let bytes = job_bytes(format, &items);
+    let body = move || Page { items: items.into_iter().map(json).collect(), next: None };
+    respond(call, caller, bytes, body).await
 }

@@ -1,6 +1,6 @@
 //! Saved messages.
 
-use axum::{Json, http::StatusCode};
+use axum::{http::StatusCode, response::Response};
 use chat::MessageId;
 use engine::service::{Caller, RequestContext};
 
@@ -12,6 +12,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::{Key, Params, Segment},
     wire::{InboxQuery, Page},
 };
@@ -61,9 +62,13 @@ async fn unsave(
 async fn saved(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,
-) -> Result<Json<Page<Message>>, ApiError> {
+) -> Result<Response, ApiError> {
     let (items, next) = call.saved(caller, params.after.map(MessageId), params.limit).await?;
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
-    let items = items.into_iter().map(Message::from).map(render).collect();
-    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+    let bytes = job_bytes(params.format, &items);
+    let body = move || Page {
+        items: items.into_iter().map(Message::from).map(render).collect(),
+        next: next.map(|id| id.to_string()),
+    };
+    respond(&call, caller, bytes, body).await
 }

@@ -1,8 +1,8 @@
 //! Full-text message search.
 
-use axum::Json;
+use axum::response::Response;
 use chat::MessageId;
-use engine::service;
+use engine::service::{self, SearchHit};
 use serde::{Deserialize, Serialize};
 
 use super::messages::Message;
@@ -13,6 +13,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::Params,
     wire::{Format, Page},
 };
@@ -32,17 +33,19 @@ super::table! {
 async fn search(
     Reader { caller, call }: Reader,
     Params(query): Params<SearchQuery>,
-) -> Result<Json<Page<SearchResult>>, ApiError> {
+) -> Result<Response, ApiError> {
     let format = query.format;
     let (items, next) = call.search(caller, &query.into()).await?;
-    let items = items
-        .into_iter()
-        .map(|hit| SearchResult {
-            message: Message::from(hit.message).in_format(format),
-            excerpt: hit.excerpt,
-        })
-        .collect();
-    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+    let json = move |SearchHit { message, excerpt }| SearchResult {
+        message: Message::from(message).in_format(format),
+        excerpt,
+    };
+    let bytes = job_bytes(format, items.iter().map(|hit| &hit.message));
+    let body = move || Page {
+        items: items.into_iter().map(json).collect(),
+        next: next.map(|id| id.to_string()),
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 /// Search parameters. The filters `in:`, `from:`, `before:` and `after:` can be written in `q` or passed as

@@ -1,6 +1,6 @@
 //! Followed threads and their read markers.
 
-use axum::{Json, http::StatusCode};
+use axum::{http::StatusCode, response::Response};
 use chat::{MessageId, ThreadStatus};
 use engine::service::{
     Caller, RequestContext,
@@ -19,6 +19,7 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
+    render::{job_bytes, respond},
     request::{Body, Key, Params, Segment},
     wire::{Format, Page},
 };
@@ -69,7 +70,7 @@ super::table! {
 async fn list(
     Reader { caller, call }: Reader,
     Params(params): Params<ThreadsQuery>,
-) -> Result<Json<Page<Thread>>, ApiError> {
+) -> Result<Response, ApiError> {
     let options = ListThreads {
         after: params.after.map(MessageId),
         limit: params.limit,
@@ -77,8 +78,14 @@ async fn list(
         with_messages: params.messages.unwrap_or(true),
     };
     let (items, next) = call.threads(caller, options).await?;
-    let items = items.into_iter().map(|thread| Thread::of(thread, params.format)).collect();
-    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+    let pairs = items.iter().flat_map(|thread| &thread.messages);
+    let json = move |thread| Thread::of(thread, params.format);
+    let bytes = job_bytes(params.format, pairs.flat_map(|(root, last)| last.iter().chain([root])));
+    let body = move || Page {
+        items: items.into_iter().map(json).collect(),
+        next: next.map(|id| id.to_string()),
+    };
+    respond(&call, caller, bytes, body).await
 }
 
 async fn mark_thread(

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use engine::service::{
     ephemeral::EphemeralView,
     presence::{PresenceSession, PresenceUpdates, TypingView},
+    text_pool::TextShare,
 };
 use serde::Serialize;
 #[cfg(test)]
@@ -67,6 +68,7 @@ pub(super) enum PresenceFrame {
 pub(super) async fn write(
     session: &mut PresenceSession,
     socket: &mut Socket,
+    share: &TextShare,
 ) -> Result<(), CloseReason> {
     let PresenceUpdates { users, typing, ephemeral } =
         session.take_updates().map_err(ApiError::from)?;
@@ -79,25 +81,22 @@ pub(super) async fn write(
         socket.feed_text(json(&frame)?.into()).await?;
     }
     for view in ephemeral {
-        let (id, buttons) = Button::of_ephemeral(&view);
-        let EphemeralView { conversation, bot, message, .. } = view;
-        let (thread, text) = (message.thread, message.text.clone());
-        let rich = engine::markdown::parse_sent(&text, &[]);
-        let cards = Card::all_ephemeral(&message.cards, &text);
-        let frame = match id {
-            Some(id) if text.is_empty() => PresenceFrame::EphemeralDeleted { id },
-            id => PresenceFrame::Ephemeral {
-                conversation,
-                bot,
-                thread,
-                text,
-                rich,
-                cards,
-                id,
-                buttons,
-            },
-        };
-        socket.feed_text(json(&frame)?.into()).await?;
+        let frame = share.run(view.message.text.len(), || json(&ephemeral_frame(view))).await;
+        socket.feed_text(frame?.into()).await?;
     }
     Ok(())
+}
+
+fn ephemeral_frame(view: EphemeralView) -> PresenceFrame {
+    let (id, buttons) = Button::of_ephemeral(&view);
+    let EphemeralView { conversation, bot, message, .. } = view;
+    let (thread, text) = (message.thread, message.text.clone());
+    let rich = engine::markdown::parse_sent(&text, &[]);
+    let cards = Card::all_ephemeral(&message.cards, &text);
+    match id {
+        Some(id) if text.is_empty() => PresenceFrame::EphemeralDeleted { id },
+        id => {
+            PresenceFrame::Ephemeral { conversation, bot, thread, text, rich, cards, id, buttons }
+        }
+    }
 }

@@ -39,7 +39,7 @@ pub(super) async fn complete(bot: &Bot, arguments: &Arguments) -> Result<Value, 
         return Err(Error::invalid("channels", "a single conversation"));
     }
     if let Some(place) = places.first() {
-        let comment = match bot.convert(arguments, "initial_comment") {
+        let comment = match bot.convert(arguments, "initial_comment").await {
             Err(error) if error.code == "no_text" => BotMessage::default(),
             converted => converted?,
         };

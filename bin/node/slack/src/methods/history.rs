@@ -3,9 +3,10 @@
 use std::ops::RangeInclusive;
 
 use chat::{MessageView, Window, limits::PAGE_MAX};
-use serde_json::{Value, json};
+use engine::service::text_pool::text_bytes;
+use serde_json::json;
 
-use super::{invalid_cursor, page};
+use super::{invalid_cursor, page, success};
 use crate::{Arguments, Bot, Error, ids::Conversation};
 
 const PAGE_DEFAULT: usize = 100;
@@ -13,7 +14,7 @@ const PAGE_DEFAULT: usize = 100;
 const READS_MAX: usize = 100;
 
 /// Returns the newest messages first, without thread-only replies.
-pub(super) async fn history(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+pub(super) async fn history(bot: &Bot, arguments: &Arguments) -> Result<String, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let (range, limit) =
         (range(bot, &conversation, arguments)?, arguments.limit(PAGE_DEFAULT, PAGE_MAX)?);
@@ -35,11 +36,11 @@ pub(super) async fn history(bot: &Bot, arguments: &Arguments) -> Result<Value, E
         items.truncate(limit);
         next = items.last().map(|it| it.seq);
     }
-    Ok(messages(bot, &conversation, items.iter(), next))
+    messages(bot, conversation, items, next).await
 }
 
 /// Returns a thread's oldest messages first, beginning with its root, whatever the bounds.
-pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<String, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let message = bot
         .message_at(&conversation, arguments, "ts")
@@ -60,7 +61,8 @@ pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<Value, E
             .await?;
         items.splice(..0, root.items.into_iter().filter(|it| it.details.thread.is_none()));
     }
-    Ok(messages(bot, &conversation, items.iter().filter(|it| is_shown(it)), next))
+    items.retain(is_shown);
+    messages(bot, conversation, items, next).await
 }
 
 fn cursor(arguments: &Arguments) -> Result<Option<u64>, Error> {
@@ -89,14 +91,17 @@ fn is_shown(message: &MessageView) -> bool {
     message.content.is_some() || message.details.replies > 0
 }
 
-fn messages<'a>(
+async fn messages(
     bot: &Bot,
-    conversation: &Conversation,
-    shown: impl Iterator<Item = &'a MessageView>,
+    conversation: Conversation,
+    shown: Vec<MessageView>,
     next: Option<u64>,
-) -> Value {
-    let items = shown.map(|message| bot.message_json(conversation, message)).collect();
-    let mut response = page("messages", items, next.map(|seq| seq.to_string()));
-    response["has_more"] = json!(next.is_some());
-    response
+) -> Result<String, Error> {
+    bot.try_on_pool(text_bytes(&shown), move |bot| {
+        let items = shown.iter().map(|message| bot.message_json(&conversation, message)).collect();
+        let mut response = page("messages", items, next.map(|seq| seq.to_string()));
+        response["has_more"] = json!(next.is_some());
+        success(response)
+    })
+    .await
 }

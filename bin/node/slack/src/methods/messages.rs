@@ -1,7 +1,7 @@
 //! Posting, updating and deleting messages, their links and their reactions.
 
 use chat::{MessageMeta, MessageView, Rejection};
-use engine::service::{Draft, display_emoji, ephemeral::Destination};
+use engine::service::{Draft, display_emoji, ephemeral::Destination, text_pool::text_bytes};
 use serde_json::{Value, json};
 use slack_format::{api::BotMessage, id::ts};
 
@@ -14,16 +14,15 @@ use crate::{
 pub(super) async fn post(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let message = bot.post(&conversation, arguments).await?;
-    Ok(
-        json!({"channel": conversation.id(), "ts": ts(message.time_us), "message": bot.message_json(&conversation, &message)}),
-    )
+    let json = bot.render(&conversation, message).await;
+    Ok(json!({"channel": conversation.id(), "ts": json["ts"], "message": json}))
 }
 
 pub(super) async fn post_ephemeral(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let (user, thread) =
         (ids::account(arguments.required("user")?)?, bot.thread(&conversation, arguments)?);
-    let message = bot.convert(arguments, "text")?;
+    let message = bot.convert(arguments, "text").await?;
     let root = match thread {
         Some(message) => bot
             .context()
@@ -46,9 +45,8 @@ pub(super) async fn update(bot: &Bot, arguments: &Arguments) -> Result<Value, Er
         .context()
         .message(bot.caller, bot.message_at(&conversation, arguments, "ts")?.id)
         .await?;
-    let payload = updated(&before, arguments.payload("text")?);
-    let message = bot.replace(before, payload).await?;
-    let json = bot.message_json(&conversation, &message);
+    let message = bot.replace(before, arguments, updated).await?;
+    let json = bot.render(&conversation, message).await;
     Ok(
         json!({"channel": conversation.id(), "ts": json["ts"], "text": json["text"], "message": json}),
     )
@@ -85,7 +83,8 @@ pub(super) async fn reactions(bot: &Bot, arguments: &Arguments) -> Result<Value,
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let message = bot.message_at(&conversation, arguments, "timestamp")?;
     message.body.ok_or(Rejection::MessageDeleted)?;
-    Ok(bot.item_json(&conversation, &bot.context().message(bot.caller, message.id).await?))
+    let message = bot.context().message(bot.caller, message.id).await?;
+    bot.try_on_pool(text_bytes([&message]), move |bot| bot.item_json(&conversation, &message)).await
 }
 
 pub(super) async fn delete(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
@@ -144,12 +143,14 @@ impl Bot {
         found.transpose().map_err(|error| error.renamed("message_not_found", "thread_not_found"))
     }
 
-    pub(crate) fn convert(
+    pub(crate) async fn convert(
         &self,
         arguments: &Arguments,
-        text_name: &str,
+        text_name: &'static str,
     ) -> Result<BotMessage, Error> {
-        self.convert_payload(arguments.payload(text_name)?)
+        let (bytes, arguments) = (arguments.bytes(), arguments.clone());
+        self.try_on_pool(bytes, move |bot| bot.convert_payload(arguments.payload(text_name)?))
+            .await?
     }
 
     fn convert_payload(&self, payload: Value) -> Result<BotMessage, Error> {
@@ -180,7 +181,7 @@ impl Bot {
         conversation: &Conversation,
         arguments: &Arguments,
     ) -> Result<MessageView, Error> {
-        let message = self.convert(arguments, "text")?;
+        let message = self.convert(arguments, "text").await?;
         let (draft, parts) =
             (self.draft(conversation, arguments, &message)?, (message.layout, message.blocks));
         Ok(self
@@ -190,17 +191,22 @@ impl Bot {
             .message)
     }
 
+    /// Replaces a message. `complete` adds what the new payload keeps of it.
     pub(super) async fn replace(
         &self,
         before: MessageView,
-        payload: Value,
+        arguments: &Arguments,
+        complete: fn(&MessageView, Value) -> Value,
     ) -> Result<MessageView, Error> {
-        let mut message = self.convert_payload(payload)?;
-        // As in Slack, an update cannot change the sender's name.
-        message.layout.sender = before.details.sender;
-        Ok(self
-            .context()
-            .edit_with_layout(self.caller, self.request_id()?, before.id, message)
-            .await?)
+        let (id, bytes) = (before.id, arguments.bytes() + text_bytes([&before]));
+        let arguments = arguments.clone();
+        let convert = move |bot: &Self| {
+            let mut message = bot.convert_payload(complete(&before, arguments.payload("text")?))?;
+            // As in Slack, an update cannot change the sender's name.
+            message.layout.sender = before.details.sender;
+            Ok::<_, Error>(message)
+        };
+        let message = self.try_on_pool(bytes, convert).await??;
+        Ok(self.context().edit_with_layout(self.caller, self.request_id()?, id, message).await?)
     }
 }

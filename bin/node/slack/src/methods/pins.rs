@@ -1,8 +1,10 @@
 //! Adding, removing and listing pins.
 
 use chat::limits::SECOND_US;
+use engine::service::text_pool::text_bytes;
 use serde_json::{Value, json};
 
+use super::success;
 use crate::{Arguments, Bot, Error, objects::merged};
 
 pub(super) async fn change(bot: &Bot, arguments: &Arguments, pins: bool) -> Result<Value, Error> {
@@ -19,11 +21,14 @@ pub(super) async fn change(bot: &Bot, arguments: &Arguments, pins: bool) -> Resu
 }
 
 /// Lists the newest message first. The state does not keep when a message was pinned, so `created` is its own time.
-pub(super) async fn list(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+pub(super) async fn list(bot: &Bot, arguments: &Arguments) -> Result<String, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let pinned = bot.context().pins(bot.caller, &conversation.to).await?;
-    let items = pinned.iter().rev().filter(|it| it.content.is_some()).map(|it| {
-        merged(bot.item_json(&conversation, it), json!({"created": it.time_us / SECOND_US}))
-    });
-    Ok(json!({"items": items.collect::<Value>()}))
+    bot.try_on_pool(text_bytes(&pinned), move |bot| {
+        let items = pinned.iter().rev().filter(|it| it.content.is_some()).map(|it| {
+            merged(bot.item_json(&conversation, it), json!({"created": it.time_us / SECOND_US}))
+        });
+        success(Value::from_iter([("items", items.collect::<Value>())]))
+    })
+    .await
 }

@@ -40,10 +40,10 @@ impl Bot {
             // A response that is marked as ephemeral must not become public by replacing a message.
             if replaces && kind != Some("ephemeral") {
                 let before = context.message(self.caller, original).await?;
-                return self.replace(before, arguments.payload("text")?).await.map(drop);
+                return self.replace(before, arguments, |_, given| given).await.map(drop);
             }
         }
-        let reply = match self.convert(arguments, "text") {
+        let reply = match self.convert(arguments, "text").await {
             Err(error) if error.code == "no_text" && deletes && ephemeral.is_some() => None,
             reply => Some(reply?),
         };

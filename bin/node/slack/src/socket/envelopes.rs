@@ -199,7 +199,8 @@ pub(super) async fn interaction(
             let (conversation, message) =
                 (visible.clone()?, bot.context().message(bot.caller, message).await?);
             ticket.thread = message.details.thread.filter(|_| message.details.thread_only);
-            click(&button, Some(with_blocks(bot.message_json(&conversation, &message), &message)))
+            let json = bot.render(&conversation, message.clone()).await;
+            click(&button, Some(with_blocks(json, &message)))
         }
         InteractionKind::EphemeralClick { id, thread, button } => {
             (ticket.ephemeral, ticket.thread) = (Some(id), thread);

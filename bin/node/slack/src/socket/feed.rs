@@ -3,6 +3,7 @@
 use chat::bots::sockets::{Position, Progress, REPLAY_AGE_US_MAX, UNACKNOWLEDGED_MAX};
 use engine::service::{
     BufferedEvent, ClientEvent, Delivery, Lagged, Subscription, subscription::REPLAY_PAGE,
+    text_pool::text_bytes,
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -46,7 +47,12 @@ impl Feed {
     pub(super) async fn envelopes(&mut self, bot: &Bot, batch: Batch) -> Result<Vec<Value>, Error> {
         let mut envelopes = Vec::new();
         for (index, event) in self.read(bot, batch).await? {
-            let events = event.map(|event| envelopes::events(bot, event)).unwrap_or_default();
+            let bytes =
+                if let Some(ClientEvent::Message(it)) = &event { text_bytes([it]) } else { 0 };
+            let events = match event {
+                Some(event) => bot.on_pool(bytes, |bot| envelopes::events(bot, event)).await,
+                None => Vec::new(),
+            };
             for (event, is_second) in events.into_iter().zip([false, true]) {
                 let position = Position { index, is_second };
                 if self.start.lacks(position) {

@@ -60,6 +60,17 @@ pub enum InFlight {
     },
 }
 
+impl InFlight {
+    /// The account whose share of the text pool the request uses. Anonymous requests share one that does not exist.
+    #[must_use]
+    pub const fn account(&self) -> AccountId {
+        match self {
+            Self::Account { account, .. } => *account,
+            Self::Address { .. } => AccountId(0),
+        }
+    }
+}
+
 impl AccountShares {
     pub(crate) fn new(limits: &Limits) -> Self {
         let (queue, bytes) = (size(limits.queued_requests), size(limits.in_flight_bytes));
@@ -143,7 +154,7 @@ impl Service {
     }
 }
 
-const ACCOUNT: &str = "an account";
+pub(super) const ACCOUNT: &str = "an account";
 
 fn slot(
     shares: &PerKeyLimit<AccountId>,
@@ -154,7 +165,7 @@ fn slot(
     share.ok_or_else(|| exceeded(ACCOUNT, &format!("{} {resource}", shares.limit())))
 }
 
-fn exceeded(client: &str, limit: &str) -> ServiceError {
+pub(super) fn exceeded(client: &str, limit: &str) -> ServiceError {
     ServiceError::new(
         Kind::TooFast,
         "share_exceeded",

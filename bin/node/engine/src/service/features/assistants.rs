@@ -119,8 +119,12 @@ impl RequestContext {
         let Action::Send { to, text, reply_to, after_request } = draft.action()? else {
             return Err(Rejection::Malformed.into());
         };
-        let find = |name: &str| self.read_untracked(|state| state.find_user(caller.account, name));
-        let mentions = mentions::resolve(&text, find).accounts;
+        let (context, bytes) = (self.clone(), text.len());
+        let resolve = move || {
+            let find = |name: &str| context.read_untracked(|it| it.find_user(caller.account, name));
+            (mentions::resolve(&text, find).accounts, text)
+        };
+        let (mentions, text) = self.run_text_job(caller.account, bytes, resolve).await?;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone: false };
         let action = Action::Message(MessageAction::PostAsAssistant(posting));
         let command = command_of(caller, request, action);

@@ -102,11 +102,9 @@ impl RequestContext {
         slack_format::Message { text, cards, sender }: slack_format::Message,
         command: Option<(AccountId, String)>,
     ) -> Result<Vec<String>, ServiceError> {
-        let (mentions, everyone) = self.service.admit_mentions(
-            caller.account,
-            &text,
-            slack_format::api::Broadcast::Everyone,
-        )?;
+        let (mentions, everyone) = self
+            .admit_mentions(caller.account, &text, slack_format::api::Broadcast::Everyone)
+            .await?;
         let post = BotPost { conversation, text, cards, mentions: mentions.clone(), everyone };
         let byline = Byline { sender, command };
         let action = if byline == Byline::default() {

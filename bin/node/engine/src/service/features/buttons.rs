@@ -36,7 +36,7 @@ impl RequestContext {
         }
         let Draft { to, text, reply_to, thread_only, broadcast, .. } = draft;
         blocks.check(&layout, &text)?;
-        let (mentions, everyone) = self.service.admit_mentions(caller.account, &text, broadcast)?;
+        let (mentions, everyone) = self.admit_mentions(caller.account, &text, broadcast).await?;
         let to = Target::parse_lenient(&to);
         let posting = Posting { to, text, reply_to, after_request: None, mentions, everyone };
         let action = MessageAction::PostWithBlocks {

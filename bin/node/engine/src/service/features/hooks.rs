@@ -16,7 +16,6 @@ use chat::{
 use slack_format::PayloadError;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
-    task::spawn_blocking,
     time::{Instant, sleep_until, timeout_at},
 };
 
@@ -46,11 +45,9 @@ pub const HOOK_BURST_MAX: u32 = 1_000;
 const POST_INTERVAL: Duration = Duration::from_millis(2);
 /// Maximum time that a post waits for its turn.
 const POST_WAIT_MAX: Duration = Duration::from_millis(2_500);
-/// Posts of all webhooks that are converted or committed at a time. The others wait, so a person's message never
+/// Posts of all webhooks that are committed at a time. The others wait, so a person's message never
 /// queues behind more than these.
 const POSTING_MAX: usize = 16;
-/// Larger bodies are converted on the blocking pool.
-const INLINE_BYTES_MAX: usize = 16 << 10;
 
 /// The rejections of an idempotency key that mean that nothing was posted now.
 const UNUSABLE_ID: [Rejection; 3] =
@@ -209,14 +206,12 @@ impl RequestContext {
         let busy = || ServiceError::unavailable("busy", "too many webhook posts are waiting");
         let limits = &self.service.shared.hooks;
         sleep_until(limits.take_turn(Instant::now()).ok_or_else(busy)?).await;
+        // Before the permit, or the large payloads of one bot would hold them all while they wait.
+        let converted = self
+            .run_text_job(hook.caller.account, body.len(), move || slack_format::webhook(&body));
+        let message = converted.await?.map_err(payload_error)?;
         let permit = timeout_at(self.deadline, limits.posting.acquire()).await;
         let _permit = permit.ok().and_then(Result::ok).ok_or_else(busy)?;
-        let message = if body.len() <= INLINE_BYTES_MAX {
-            slack_format::webhook(&body)
-        } else {
-            spawn_blocking(move || slack_format::webhook(&body)).await.map_err(|_panic| busy())?
-        };
-        let message = message.map_err(payload_error)?;
         let post =
             |request, message| self.post_as_bot(hook.caller, request, hook.channel, message, None);
         match post(request_of_hook(request, hook.caller.session)?, message.clone()).await {

@@ -63,7 +63,9 @@ impl Service {
         // Opening a call's link may create its room.
         let call_url = self.inner.fold.state().call_url().to_owned();
         excluded.extend(call_url.split_once("{room}").map(|(prefix, _)| prefix.to_owned()));
-        let (urls, known) = (links(&message.content?.text, &excluded), &message.details.previews);
+        let (text, known) = (message.content?.text, &message.details.previews);
+        let share = self.text_share(queued.author);
+        let urls = share.run(text.len(), move || links(&text, &excluded)).await;
         let pages = urls.iter().map(|url| async move {
             match known.iter().find(|it| it.url == *url) {
                 Some(preview) => Some((preview.clone(), None)),

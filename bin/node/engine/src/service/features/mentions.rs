@@ -31,6 +31,8 @@ pub(crate) struct Mentioned {
     pub(crate) includes_away: bool,
 }
 
+/// The signs that begin a mention.
+const SIGNS: [char; 2] = ['@', '＠'];
 /// Messages per account and minute whose groups have more members than a message could name.
 const LARGE_MENTIONS_PER_MINUTE: u64 = 120;
 
@@ -56,26 +58,6 @@ impl LargeMentions {
 }
 
 impl Service {
-    /// Like [`mentions_in`](Self::mentions_in), under the author's rate limit, and no wider than `broadcast`.
-    pub(crate) fn admit_mentions(
-        &self,
-        author: AccountId,
-        text: &str,
-        broadcast: Broadcast,
-    ) -> Result<(Vec<AccountId>, bool), ServiceError> {
-        let (mut mentions, mut everyone) = self.mentions_in(author, text);
-        if broadcast < Broadcast::Everyone {
-            everyone &= broadcast == Broadcast::Here;
-            mentions.retain(|it| *it != HERE);
-            mentions.extend(everyone.then_some(HERE));
-        }
-        if !mentions.is_empty() {
-            let reach = self.inner.fold.state().group_reach(&mentions);
-            self.shared.large_mentions.admit(author, reach, Instant::now())?;
-        }
-        Ok((mentions, everyone))
-    }
-
     /// Returns the `mentions` and `everyone` of a new message.
     pub(crate) fn mentions_in(&self, author: AccountId, text: &str) -> (Vec<AccountId>, bool) {
         let Mentioned { mut accounts, everyone, includes_away } = resolve(text, |name| {
@@ -88,6 +70,32 @@ impl Service {
 }
 
 impl RequestContext {
+    /// Like [`Service::mentions_in`], under the author's limits, and no wider than `broadcast`.
+    pub(crate) async fn admit_mentions(
+        &self,
+        author: AccountId,
+        text: &str,
+        broadcast: Broadcast,
+    ) -> Result<(Vec<AccountId>, bool), ServiceError> {
+        if !text.contains(SIGNS) {
+            return Ok((Vec::new(), false));
+        }
+        let (service, owned) = (self.service.clone(), text.to_owned());
+        let job =
+            self.run_text_job(author, text.len(), move || service.mentions_in(author, &owned));
+        let (mut mentions, mut everyone) = Box::pin(job).await?;
+        if broadcast < Broadcast::Everyone {
+            everyone &= broadcast == Broadcast::Here;
+            mentions.retain(|it| *it != HERE);
+            mentions.extend(everyone.then_some(HERE));
+        }
+        if !mentions.is_empty() {
+            let reach = self.service.inner.fold.state().group_reach(&mentions);
+            self.service.shared.large_mentions.admit(author, reach, Instant::now())?;
+        }
+        Ok((mentions, everyone))
+    }
+
     /// Parses a text as a message that is sent now. Every user or group that the caller knows is a mention. Returns the tree,
     /// and the names of the groups.
     ///
@@ -121,7 +129,7 @@ pub(super) fn is_here(typed: &str) -> bool {
 /// Finds the mentions in a text. `find` looks up a lowercase username.
 pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> Mentioned {
     let mut mentioned = Mentioned::default();
-    if !text.contains(['@', '＠']) {
+    if !text.contains(SIGNS) {
         return mentioned;
     }
     let mut known = BTreeMap::new();

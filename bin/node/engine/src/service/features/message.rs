@@ -113,20 +113,30 @@ impl Draft {
 }
 
 impl RequestContext {
-    /// Sends a message. It is queued before this returns, so later messages are ordered after it.
+    /// Sends a message.
     ///
     /// # Errors
-    /// The future fails if the message is rejected, the write times out, or the outcome is unknown.
-    pub fn send(
+    /// The message is rejected, the write times out, or the outcome is unknown.
+    pub async fn send(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        draft: &Draft,
+    ) -> Result<Sent, ServiceError> {
+        self.queue_send(caller, request, draft).await.await
+    }
+
+    /// Queues a message, so that later messages are ordered after it. Returns the future of its outcome, which fails
+    /// like [`send`](Self::send).
+    pub async fn queue_send(
         &self,
         caller: Caller,
         request: RequestId,
         draft: &Draft,
     ) -> impl Future<Output = Result<Sent, ServiceError>> + Send + use<> {
-        let pending = draft.action().and_then(|action| {
-            let command =
-                command_of(caller, request, self.resolve_mentions(caller.account, action, draft)?);
-            Ok((self.submit(&command), command))
+        let pending = self.resolve_mentions(caller.account, draft).await.map(|action| {
+            let command = command_of(caller, request, action);
+            (self.submit(&command), command)
         });
         let context = self.clone();
         async move {
@@ -135,16 +145,16 @@ impl RequestContext {
         }
     }
 
-    /// Adds the attachments and the resolved mentions.
-    fn resolve_mentions(
+    /// Converts a draft to an action with its attachments and its resolved mentions.
+    async fn resolve_mentions(
         &self,
         author: AccountId,
-        send: Action,
         draft: &Draft,
     ) -> Result<Action, ServiceError> {
+        let send = draft.action()?;
         let Action::Send { to, text, reply_to, after_request } = send else { return Ok(send) };
         let is_plain = draft.files.is_empty() && !draft.thread_only;
-        let (mentions, everyone) = self.service.admit_mentions(author, &text, draft.broadcast)?;
+        let (mentions, everyone) = self.admit_mentions(author, &text, draft.broadcast).await?;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         // Truncate to one over the limit, which is enough for the fold to reject the message.
         let files = draft.files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();

@@ -101,11 +101,9 @@ impl RequestContext {
             *text = normalize::text(text).into_owned();
             limits::caption(text)
                 .map_err(|rejection| with_control_detail(rejection.into(), Some(text)))?;
-            (mentioned, _) = self.service.admit_mentions(
-                caller.account,
-                text,
-                slack_format::api::Broadcast::Everyone,
-            )?;
+            (mentioned, _) = self
+                .admit_mentions(caller.account, text, slack_format::api::Broadcast::Everyone)
+                .await?;
         }
         if let ScheduleAction::CreateRepeating { repeat, .. }
         | ScheduleAction::UpdateRepeating { repeat: Some(repeat), .. } = &action

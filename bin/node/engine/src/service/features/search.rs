@@ -31,6 +31,7 @@ use crate::{
         admission::{
             concurrency::ConcurrencyLimit,
             shares::{FairGuard, FairLock},
+            text_pool::text_bytes,
         },
         context::page_size,
         error::Kind,
@@ -39,7 +40,7 @@ use crate::{
 
 /// Maximum searches that are running or queued.
 pub(crate) const WAITING_MAX: usize = 64;
-/// Messages between two points at which a request may pause, plus one step. The next request continues from there.
+/// Log entries between two points at which a request may pause, plus one step. The next request continues from there.
 const PAUSE_ENTRIES: u64 = 1 << 19;
 /// A request pauses at the first such point after it has run for this long.
 const PAUSE_AFTER: Duration = Duration::from_millis(250);
@@ -53,6 +54,8 @@ const STEP_ENTRIES_MAX: u64 = 131_072;
 const STEP_BODIES_MIN: usize = 128;
 /// Maximum message bodies read per step.
 const STEP_BODIES_MAX: usize = 2_048;
+/// The text that a step should read. After long messages it reads fewer bodies, because other searches wait for it.
+const STEP_BYTES: usize = 1 << 20;
 
 /// The age of the oldest keyword match that is listed. The index cannot narrow the search for an emoji or a sign.
 const KEYWORD_MATCH_AGE_US_MAX: u64 = 14 * DAY_US;
@@ -146,7 +149,7 @@ struct SearchCursor {
 #[derive(Debug)]
 struct Pause {
     not_before: Instant,
-    /// The number of scanned messages at the next point at which the request may pause.
+    /// The number of scanned entries at the next point at which the request may pause.
     at_entries: u64,
 }
 
@@ -155,7 +158,7 @@ impl Pause {
         Self { not_before: now + PAUSE_AFTER, at_entries: PAUSE_ENTRIES }
     }
 
-    /// Whether to pause after `scanned` messages.
+    /// Whether to pause after `scanned` entries.
     fn is_due(&mut self, scanned: u64, now: Instant) -> bool {
         if scanned < self.at_entries {
             return false;
@@ -196,8 +199,9 @@ impl SearchCursor {
         }
         let count = self.pending.len().min(self.bodies_per_step);
         let next: Vec<ScannedMessage> = self.pending.drain(..count).collect();
-        self.bodies_per_step = STEP_BODIES_MAX.min(self.bodies_per_step * 4);
-        let matching = self.matching_indexes(&next)?;
+        let (matching, bytes) = self.matching_indexes(&next)?;
+        let fitting = (STEP_BYTES * count).checked_div(bytes).unwrap_or(usize::MAX);
+        self.bodies_per_step = (self.bodies_per_step * 4).min(fitting).clamp(1, STEP_BODIES_MAX);
         let remaining = self.limit - self.matches.len();
         let matches =
             next.into_iter().filter(|scanned| matching.binary_search(&scanned.body).is_ok());
@@ -205,12 +209,12 @@ impl SearchCursor {
         Ok(self.matches.len() == self.limit)
     }
 
-    /// Returns the indexes of the bodies whose messages match, ascending.
-    fn matching_indexes(&self, scanned: &[ScannedMessage]) -> Result<Vec<u64>, ReadError> {
+    /// Returns the indexes of the bodies whose messages match, ascending, and the bytes of text that were read.
+    fn matching_indexes(&self, scanned: &[ScannedMessage]) -> Result<(Vec<u64>, usize), ReadError> {
         let mut indexes: Vec<u64> = scanned.iter().map(|scanned| scanned.body).collect();
         if self.words.accepts_all() {
             indexes.sort_unstable();
-            return Ok(indexes);
+            return Ok((indexes, 0));
         }
         let bodies = bodies_at(&self.store, &self.history, indexes);
         let bodies = bodies.map_err(|error| ReadError::Log(chain(&error)))?;
@@ -222,7 +226,7 @@ impl SearchCursor {
         };
         let mut matching: Vec<u64> = scanned.iter().filter(is_match).map(|it| it.body).collect();
         matching.sort_unstable();
-        Ok(matching)
+        Ok((matching, bodies.iter().filter_map(|(_, body)| body.text()).map(str::len).sum()))
     }
 
     /// Returns the cursor of the next page, or `None` at the end.
@@ -321,37 +325,44 @@ impl RequestContext {
         let _permit = queue.take().ok_or_else(|| {
             ServiceError::unavailable("busy", "too many searches are queued on this node")
         })?;
-        let scan = self.scan(caller.account, &filter, search.next)?;
-        let mut cursor = SearchCursor {
-            scan,
-            candidates: self.service.shared.index.candidate_filter(&words),
-            words: words.clone(),
-            limit,
-            pause: Pause::new(Instant::now()),
-            entries: STEP_ENTRIES_MIN,
-            pending: VecDeque::new(),
-            bodies_per_step: STEP_BODIES_MIN,
-            matches: Vec::new(),
-            store: self.service.inner.store.clone(),
-            history: self.service.inner.history.clone(),
+        let (context, next) = (self.clone(), search.next);
+        let start = move || {
+            let Service { inner, shared } = &context.service;
+            Ok(SearchCursor {
+                scan: context.scan(caller.account, &filter, next)?,
+                candidates: shared.index.candidate_filter(&words),
+                words,
+                limit,
+                pause: Pause::new(Instant::now()),
+                entries: STEP_ENTRIES_MIN,
+                pending: VecDeque::new(),
+                bodies_per_step: STEP_BODIES_MIN,
+                matches: Vec::new(),
+                store: inner.store.clone(),
+                history: inner.history.clone(),
+            })
         };
-        loop {
-            let guard = self.acquire_step_lock(caller).await?;
-            let step = spawn_blocking(move || {
-                let is_done = cursor.take_turn();
-                drop(guard);
-                (cursor, is_done)
-            });
-            let (after, is_done) = step.await.map_err(|error| ReadError::Log(error.to_string()))?;
-            cursor = after;
-            if is_done? {
-                break;
-            }
+        let (mut cursor, mut is_done) = self.search_turn(caller, start).await?;
+        while !is_done {
+            (cursor, is_done) = self.search_turn(caller, move || Ok(cursor)).await?;
         }
-        Ok((
-            self.load_hits(caller, &words, &cursor.matches, search.without_markup).await?,
-            cursor.next(),
-        ))
+        let (next, SearchCursor { words, matches, .. }) = (cursor.next(), cursor);
+        Ok((self.load_hits(caller, words, &matches, search.without_markup).await?, next))
+    }
+
+    /// Gets a cursor and runs one turn, both on the blocking pool. Returns whether the search is finished.
+    async fn search_turn(
+        &self,
+        caller: Caller,
+        cursor: impl FnOnce() -> Result<SearchCursor, ServiceError> + Send + 'static,
+    ) -> Result<(SearchCursor, bool), ServiceError> {
+        let guard = self.acquire_step_lock(caller).await?;
+        let turn = spawn_blocking(move || {
+            let (_guard, mut cursor) = (guard, cursor()?);
+            let is_done = cursor.take_turn()?;
+            Ok((cursor, is_done))
+        });
+        turn.await.map_err(|error| ReadError::Log(error.to_string()))?
     }
 
     /// Waits for the turn to run one search step.
@@ -371,7 +382,7 @@ impl RequestContext {
     async fn load_hits(
         &self,
         caller: Caller,
-        words: &Words,
+        words: Words,
         matches: &[ScannedMessage],
         without_markup: bool,
     ) -> Result<Vec<SearchHit>, ServiceError> {
@@ -382,10 +393,13 @@ impl RequestContext {
                 .collect()
         });
         let messages = self.messages(caller.account, &metas).await?;
-        let matches = messages.into_iter().filter_map(|message| {
-            Some(SearchHit { excerpt: excerpt_of(&message, words, without_markup)?, message })
-        });
-        Ok(matches.collect())
+        let hit = move |message| {
+            Some(SearchHit { excerpt: excerpt_of(&message, &words, without_markup)?, message })
+        };
+        let bytes = text_bytes(&messages);
+        let hits = move || messages.into_iter().filter_map(hit).collect();
+        // A search that has used up its time still returns what it has found.
+        Ok(self.text_share(caller.account).run(bytes, hits).await)
     }
 }
 

@@ -179,18 +179,18 @@ pub(super) fn check_can_write(
 }
 
 /// The ids and names that a command's request had, by which its reply can refer to the caller and the channel.
-struct RequestNames<'a> {
-    user: (String, &'a str),
-    channel: (String, &'a str),
+struct RequestNames {
+    user: (String, String),
+    channel: (String, String),
 }
 
-impl Workspace for RequestNames<'_> {
+impl Workspace for RequestNames {
     fn user(&self, id: &str) -> Option<&str> {
-        (id == self.user.0).then_some(self.user.1)
+        (id == self.user.0).then_some(&self.user.1)
     }
 
     fn channel(&self, id: &str) -> Option<&str> {
-        (id == self.channel.0).then_some(self.channel.1)
+        (id == self.channel.0).then_some(&self.channel.1)
     }
 }
 
@@ -331,15 +331,21 @@ impl RequestContext {
             replaces: None,
         };
         let reply = self.call_bot(bot, interaction).await?;
-        let names = self.names_in(bot, &reply);
-        let with_buttons = serde_json::from_str::<serde_json::Map<_, _>>(&reply)
-            .ok()
-            .and_then(|payload| slack_format::api::message(payload.into(), &names).ok())
+        let (context, bytes) = (self.clone(), reply.len());
+        let convert = move || {
+            let names = context.names_in(bot, &reply);
+            let message = serde_json::from_str::<serde_json::Map<_, _>>(&reply)
+                .ok()
+                .and_then(|payload| slack_format::api::message(payload.into(), &names).ok());
+            (slack_format::command_reply(reply.as_bytes(), &names), message)
+        };
+        let (reply, message) = self.text_share(user).run(bytes, convert).await;
+        let with_buttons = message
             .and_then(|message| self.ephemeral(to, message).ok().filter(|it| it.controls.is_some()))
             .and_then(|it| {
                 self.read_untracked(|state| EphemeralView::of(&self.service, state, bot, it.into()))
             });
-        Ok((slack_format::command_reply(reply.as_bytes(), &names), with_buttons))
+        Ok((reply, with_buttons))
     }
 
     async fn call_url(
@@ -351,8 +357,11 @@ impl RequestContext {
         let service = &self.service;
         let channel_name = if let Target::Channel(name) = to { name } else { &origin.name };
         let names = RequestNames {
-            user: (user.0.to_string(), user_name),
-            channel: (origin.id.map(|id| id.0.to_string()).unwrap_or_default(), channel_name),
+            user: (user.0.to_string(), user_name.to_owned()),
+            channel: (
+                origin.id.map(|id| id.0.to_string()).unwrap_or_default(),
+                channel_name.clone(),
+            ),
         };
         let form = form_urlencoded::Serializer::new(String::new())
             .append_pair("token", &endpoint.token())
@@ -367,7 +376,9 @@ impl RequestContext {
             .finish();
         let id = format!("cmd_{}_{request}", user.0);
         let request = endpoint.request(Traffic::Command, id, service.clock_us(), form);
-        Ok(slack_format::command_reply(&self.call_receiver(name, request).await?, &names))
+        let body = self.call_receiver(name, request).await?;
+        let share = self.text_share(user);
+        Ok(share.run(body.len(), move || slack_format::command_reply(&body, &names)).await)
     }
 
     async fn call_receiver(&self, name: &str, request: HttpRequest) -> Result<Bytes, ServiceError> {

@@ -14,6 +14,7 @@ use crate::{
         Service, ServiceError,
         admission::rate_limit::FixedWindows,
         features::push::{notification, send::Attempt},
+        text_pool::text_bytes,
     },
 };
 
@@ -108,7 +109,9 @@ impl Service {
             Subject::Message(message) => {
                 let view =
                     self.request_context(Instant::now()).messages(account, &[message]).await?.pop();
-                Ok(view.as_ref().and_then(notification::summary))
+                let bytes = text_bytes(&view);
+                let summary = move || view.as_ref().and_then(notification::summary);
+                Ok(self.text_share(message.author).run(bytes, summary).await)
             }
             Subject::Alert(id) => {
                 let item = self.inner.fold.state().scheduled_item(account, id);

@@ -26,6 +26,8 @@ use crate::{
 
 /// Concurrent pushes for calls per node. Further devices get only the ordinary push.
 pub(super) const RUNNING_MAX: usize = 64;
+/// Maximum time that a long message waits for the text pool. After that it does not ring.
+const PARSER_WAIT_MAX: Duration = Duration::from_secs(5);
 /// The time for which a call rings. A push service discards the push after it.
 const RING: Duration = Duration::from_secs(45);
 /// Calls per caller, recipient, node and [`WINDOW`].
@@ -70,15 +72,31 @@ impl Service {
         if !text.contains("://") {
             return;
         }
-        // A clone, so that the fold does not wait for the parser.
-        let state = {
+        let may_ring = {
             let state = self.inner.fold.state();
-            let may_ring = state.settings().push
+            state.settings().push
                 && !state.call_url().is_empty()
-                && state.is_direct_or_group(message.conversation);
-            may_ring.then(|| State::clone(&state))
+                && state.is_direct_or_group(message.conversation)
         };
-        let Some(state) = state.filter(|it| has_call_link(it.call_url(), text)) else { return };
+        if !may_ring {
+            return;
+        }
+        let context = self.request_context((Instant::now() + PARSER_WAIT_MAX).into());
+        let (service, message, text) = (self.clone(), *message, text.to_owned());
+        tokio::spawn(async move {
+            let (author, bytes) = (message.author, text.len());
+            let job = context.run_text_job(author, bytes, move || service.ring(&message, &text));
+            // The ordinary push follows anyway.
+            drop(job.await);
+        });
+    }
+
+    fn ring(&self, message: &MessageMeta, text: &str) {
+        // A clone, so that the fold does not wait for the parser.
+        let state = State::clone(&self.inner.fold.state());
+        if !has_call_link(state.call_url(), text) {
+            return;
+        }
         let limit = &self.shared.push.calls;
         for account in state.subscribed_members(message.conversation) {
             let pushes = self.call_pushes(&state, account, message, text);
