@@ -149,9 +149,9 @@ impl TextIndex {
 
     /// Returns the candidate filter for these words.
     pub(crate) fn candidate_filter(&self, words: &Words) -> CandidateFilter {
-        let segments = if words.has_required() { self.segments() } else { Segments::default() };
-        let candidates = vec![None; segments.len()];
         let (clauses, ruled_out, buffer) = (clauses(words), 0..0, Vec::new());
+        let segments = if clauses.is_empty() { Segments::default() } else { self.segments() };
+        let candidates = vec![None; segments.len()];
         let groups = self.groups().into_iter().map(|group| (group, None)).collect();
         CandidateFilter { clauses, segments, groups, candidates, ruled_out, buffer }
     }
@@ -166,7 +166,7 @@ pub struct CandidateFilter {
     groups: Vec<(Group, Option<SegmentSet>)>,
     /// The candidates of each segment that has been read.
     candidates: Vec<Option<FixedBitSet>>,
-    /// The entries of the segment that was last found to have no candidates.
+    /// The entries of the adjacent segments that were last found to have no candidates.
     ruled_out: Range<u64>,
     /// Reused read buffer.
     buffer: Vec<u8>,
@@ -176,7 +176,7 @@ impl CandidateFilter {
     /// Whether a message in this index range may contain all words.
     #[inline]
     pub(crate) fn may_match(&mut self, indexes: &RangeInclusive<u64>) -> bool {
-        // A scan asks for every 32 messages, and mostly about the same segment as before.
+        // A scan asks for every 32 messages, and mostly about the same segments as before.
         let (first, last) = (*indexes.start(), *indexes.end());
         let is_ruled_out = self.ruled_out.start <= first && last < self.ruled_out.end;
         !is_ruled_out && self.has_candidate(first.max(1), last)
@@ -201,7 +201,9 @@ impl CandidateFilter {
                     segment.candidates(&self.clauses, &mut self.buffer)
                 };
                 if candidates.is_clear() {
-                    self.ruled_out = segment.range.after + 1..segment.range.upto + 1;
+                    let (start, end) = (segment.range.after + 1, segment.range.upto + 1);
+                    let is_adjacent = end == self.ruled_out.start;
+                    self.ruled_out = start..if is_adjacent { self.ruled_out.end } else { end };
                 }
                 candidates
             });

@@ -363,8 +363,21 @@ impl Words {
         self.required.iter().map(Vec::as_slice)
     }
 
-    /// Whether any word is required, so that the index can narrow the search.
-    pub(crate) const fn has_required(&self) -> bool {
+    /// Whether the text must have a link.
+    pub(super) fn requires_link(&self) -> bool {
+        self.has_link == Some(true)
+    }
+
+    /// Whether an exclusion rules out a required word, as in `the -t`. The index cannot see that nothing matches.
+    pub(crate) fn accepts_none(&self) -> bool {
+        let is_excluded = |needle: &Needle| {
+            let mut excluded = self.excluded.iter().filter(|it| it.literal.is_none());
+            excluded.any(|it| needle.normalized.contains(&it.normalized))
+        };
+        self.required.iter().any(|needles| !needles.is_empty() && needles.iter().all(is_excluded))
+    }
+
+    const fn has_required(&self) -> bool {
         !self.required.is_empty()
     }
 
@@ -402,7 +415,7 @@ impl Words {
             |needle: &Needle| texts.iter().any(|(text, normalized)| needle.is_in(text, normalized));
         self.required.iter().all(|needles| needles.iter().any(is_in))
             && !self.excluded.iter().any(is_in)
-            && self.has_link.is_none_or(|is_wanted| has_link(text) == is_wanted)
+            && self.has_link.is_none_or(|is_wanted| markdown::has_link(text) == is_wanted)
             && self.keywords.as_ref().is_none_or(|KeywordList(_, keywords)| {
                 markdown::readings(text).iter().any(|text| !keywords.owners_in(text).is_empty())
             })
@@ -475,11 +488,6 @@ fn has_word(text: &str, literal: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let mut starts = text.match_indices(literal).map(|(at, _)| text.split_at(at).0);
     starts.any(|before| !before.ends_with(|c: char| c.is_ascii_alphanumeric()))
-}
-
-fn has_link(text: &str) -> bool {
-    let nodes = markdown::parse_sent(text, &[]);
-    markdown::descendants(&nodes).iter().any(|node| node.kind == markdown::Kind::Link)
 }
 
 /// Returns the substring to find in normalized text, or `None` if the token has no searchable characters.

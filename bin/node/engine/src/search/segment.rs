@@ -37,8 +37,8 @@ use super::{paged_file::PagedFile, postings::take_varint};
 
 /// The file's magic number.
 const MAGIC: [u8; 8] = *b"HFsearch";
-/// Increment when the layout or the normalization changes. Older segments are rebuilt.
-const VERSION: u32 = 8;
+/// Increment when the layout, the normalization or the definition of a link changes. Older segments are rebuilt.
+const VERSION: u32 = 9;
 /// Terms per entry of the lookup table.
 const GROUP_TERMS: usize = 32;
 /// More positions than any segment has. It limits the memory that a query allocates.

@@ -1,4 +1,5 @@
-//! Index terms: words, and character bigrams for scripts without word spacing.
+//! Index terms: words, and character bigrams for scripts without word spacing. A message with a link also has the
+//! term [`LINK`].
 //!
 //! ```text
 //! " grosse 会议室 "  ──►  grosse  会议  议室
@@ -20,6 +21,9 @@ const TERM_CHARS: usize = 32;
 /// The delimiter around each term in a term list.
 pub(super) const DELIMITER: char = '\n';
 
+/// The term of a message that has a link. No word contains a control character.
+const LINK: &str = "\u{1}";
+
 /// Maximum patterns that are looked up for one needle. More would rule out little, and each costs a scan of the terms.
 pub(super) const PATTERNS_MAX: usize = 16;
 
@@ -38,6 +42,9 @@ pub(super) type Clause = Vec<Vec<Pattern>>;
 /// Calls `each` for every term of the text, in order, with the number of its word. Returns the number of words.
 /// A text with shortcodes is followed by its form with emoji.
 pub(super) fn terms(text: &str, mut each: impl FnMut(u32, &str)) -> u32 {
+    if markdown::has_link(text) {
+        each(0, LINK);
+    }
     let both = markdown::with_emoji(text).map(|shown| format!("{text}\n{shown}"));
     let Normalized { plain, spelled } = Normalized::of(both.as_deref().unwrap_or(text));
     // Both spellings have the same words in the same order.
@@ -89,13 +96,15 @@ fn split_long_word(word: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns one clause for each required word or phrase.
+/// Returns one clause for each required word or phrase, and one for a required link.
 pub(super) fn clauses(words: &Words) -> Vec<Clause> {
+    let link = || vec![vec![Pattern { text: format!("{DELIMITER}{LINK}{DELIMITER}"), word: 0 }]];
     words
         .needles()
         .map(|spellings| {
             spellings.iter().map(|needle| needle_patterns(&needle.normalized)).collect()
         })
+        .chain(words.requires_link().then(link))
         .collect()
 }
 

@@ -1,5 +1,7 @@
 //! Tests that the index rules out the right messages and keeps no deleted words.
 
+mod scan;
+
 use std::assert_matches;
 
 use chat::{
@@ -142,6 +144,29 @@ fn index_rules_out_most_messages() {
     assert!(found.contains(&703) && found.len() < 300, "{} texts", found.len());
     assert_eq!(candidates(&builder, "words").len(), 2_000);
     assert_eq!(candidates(&builder, "nowhere").len(), 0);
+}
+
+#[test]
+fn only_messages_with_a_link_are_candidates_for_that_filter() {
+    let (dir, mut texts) = (tempfile::tempdir().unwrap(), texts());
+    texts[5] = "`https://example.org` is code".to_owned();
+    let (without, _log) = sources(&dir, &texts, &[]);
+    assert_eq!(candidates(&built(without), "has:link").len(), 0);
+
+    let links = [(100, "see WWW.example.org"), (900, "http://a.org"), (1_700, "[a](mailto:b@c.d)")];
+    for (at, text) in links {
+        assert!(words("has:link").all_match(text), "{text}");
+        texts[at] = text.to_owned();
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let (with, _log) = sources(&dir, &texts, &[]);
+    let builder = built(with);
+    let found = candidates(&builder, "has:link");
+    assert!(
+        [103, 903, 1_703].iter().all(|it| found.contains(it)) && found.len() < 100,
+        "{found:?}"
+    );
+    assert_eq!(candidates(&builder, "-has:link").len(), 2_000);
 }
 
 #[test]

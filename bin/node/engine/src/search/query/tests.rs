@@ -15,6 +15,16 @@ fn finds(query: &str, text: &str) -> bool {
 }
 
 #[test]
+fn an_exclusion_can_rule_out_every_message() {
+    assert!(parse("the -t").unwrap().words.accepts_none());
+    for (query, text) in
+        [("them -t", "anthem"), ("the OR a -t", "a"), ("c -c++", "c"), ("a -b", "a")]
+    {
+        assert!(finds(query, text) && !parse(query).unwrap().words.accepts_none(), "{query}");
+    }
+}
+
+#[test]
 fn every_emoji_is_searchable() {
     for emoji in ["‼", "⁉", "〰", "〽"] {
         assert!(finds(emoji, &format!("so{emoji}\u{fe0f} it is")), "{emoji}");

@@ -171,6 +171,9 @@ impl Pause {
 impl SearchCursor {
     /// Runs steps for one turn. Returns whether the search is finished.
     fn take_turn(&mut self) -> Result<bool, ReadError> {
+        if self.words.accepts_none() {
+            return Ok(true);
+        }
         let until = Instant::now() + TURN;
         while !self.step()? {
             if Instant::now() >= until {
