@@ -9,6 +9,7 @@
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
 //! - `firefox`: the web client works in Firefox, and receives push notifications there
 //! - `ldap`: the manual's recipes work with OpenLDAP and Samba, and only a person whom they exclude is signed out
+//! - `linearity`: Valgrind's instruction counts of our parsers grow linearly with the text
 //! - `mcp`: the official MCP clients search and post, also while the leader is killed
 //! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
 //! - `month`: with every feature switched on, somebody joins, is away for two weeks, and leaves
@@ -31,6 +32,7 @@ mod email;
 mod export;
 mod firefox;
 mod ldap;
+mod linearity;
 mod mcp;
 mod monitoring;
 mod month;
