@@ -120,9 +120,15 @@ fn with_suffix(name: &str, suffix: &str) -> String {
     name.chars().take(NAME_BYTES_MAX - suffix.len()).chain(suffix.chars()).collect()
 }
 
+/// Returns `name` with a number, such as `name-2`. A long name is shortened to make it fit.
+#[must_use]
+pub fn numbered_name(name: &str, number: u32) -> String {
+    with_suffix(name, &format!("-{number}"))
+}
+
 /// Returns `name`, or else the first of `name-2`, `name-3` and so on that is free. `name` must be valid.
 pub fn free_name(name: &str, is_free: impl Fn(&str) -> bool) -> Option<String> {
-    let numbered = (2..=NAME_SUFFIX_MAX).map(|number| with_suffix(name, &format!("-{number}")));
+    let numbered = (2..=NAME_SUFFIX_MAX).map(|number| numbered_name(name, number));
     iter::once(String::from(name)).chain(numbered).find(|name: &String| is_free(name))
 }
 
