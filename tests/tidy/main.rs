@@ -141,6 +141,7 @@ fn nothing_depends_on_tests_or_benches() {
         "replication/runtime",
         "chat",
         "bin/advice",
+        "bin/bounded-read",
         "bin/node",
         "bin/node/machine",
         "bin/node/engine",

@@ -163,7 +163,7 @@ pub(crate) fn xdg(variable: &str, under_home: &str) -> Option<PathBuf> {
 }
 
 fn read(path: &Path, must_exist: bool) -> Result<Raw, ClientError> {
-    let text = match std::fs::read(path) {
+    let text = match bounded_read::file(path) {
         Ok(bytes) => words::decode(&bytes).map_err(|wrong| {
             ClientError::usage(format!("configuration {}: {wrong}", path.display()))
         })?,

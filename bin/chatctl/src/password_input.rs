@@ -14,6 +14,8 @@ use crate::{ClientError, app::App, output::visible_line, reauthentication::Curre
 
 /// Maximum password length in bytes.
 const PASSWORD_BYTES_MAX: u64 = 4096;
+/// Maximum output of `password_command`. Password managers print notes after the first line.
+const COMMAND_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Args, Debug)]
 pub(crate) struct PasswordArgs {
@@ -102,8 +104,8 @@ pub(crate) fn obtain_token(app: &App) -> Result<String, ClientError> {
 pub(crate) fn obtain_secret(app: &App, prompt: &str, name: &str) -> Result<String, ClientError> {
     let mut token = String::new();
     if !io::stdin().is_terminal() {
-        let read = io::Read::take(io::stdin().lock(), PASSWORD_BYTES_MAX).read_line(&mut token);
-        read.map_err(|source| ClientError::Io { action: "reading stdin".to_owned(), source })?;
+        token = bounded_read::line(io::stdin().lock(), PASSWORD_BYTES_MAX)
+            .map_err(|error| ClientError::usage(format!("no {name} from stdin: {error}")))?;
     } else if !app.no_input {
         token = rpassword::prompt_password(prompt).map_err(|source| ClientError::Io {
             action: "reading the terminal".to_owned(),
@@ -127,22 +129,25 @@ fn from_command(command: &str) -> Result<String, ClientError> {
     let wrong = |source_name: String| {
         ClientError::usage(format!("password_command {command:?}: {source_name}"))
     };
-    let output = Command::new("sh")
+    let mut child = Command::new("sh")
         .args(["-c", command])
-        .stdin(Stdio::inherit())
-        .stderr(Stdio::inherit())
-        .output()
+        .stdout(Stdio::piped())
+        .spawn()
         .map_err(|error| wrong(error.to_string()))?;
-    if !output.status.success() {
-        return Err(wrong(output.status.to_string()));
+    // This closes the pipe, which ends a command that is still writing.
+    let stdout = child.stdout.take().expect("stdout is piped");
+    let output = bounded_read::to_end(stdout, COMMAND_OUTPUT_BYTES_MAX)
+        .map_err(|error| wrong(format!("cannot read its output: {error}")));
+    let status = child.wait().map_err(|error| wrong(error.to_string()))?;
+    let output = output?;
+    if !status.success() {
+        return Err(wrong(status.to_string()));
     }
-    first_line(output.stdout.as_slice(), "password_command")
+    first_line(output.as_slice(), "password_command")
 }
 
 fn first_line(from: impl BufRead, source_name: &str) -> Result<String, ClientError> {
-    let mut line = String::new();
-    from.take(PASSWORD_BYTES_MAX)
-        .read_line(&mut line)
+    let line = bounded_read::line(from, PASSWORD_BYTES_MAX)
         .map_err(|error| ClientError::usage(format!("no password from {source_name}: {error}")))?;
     let password = line.trim_end_matches(['\n', '\r']);
     if password.is_empty() {

@@ -62,7 +62,7 @@ impl Store {
 
     /// Loads the session, or `None` if no user is logged in.
     pub(crate) fn load(&self) -> Result<Option<Session>, ClientError> {
-        match fs::read(&self.path) {
+        match bounded_read::file(&self.path) {
             Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|error| {
                 ClientError::usage_hint(
                     format!("session file {}: {error}", self.path.display()),

@@ -2,7 +2,7 @@
 //!
 //! The PEM parser of rustls silently skips a section whose `BEGIN` does not start a line, so every such file goes through [`read_pem`].
 
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 use pem::{EncodeConfig, LineEnding, Pem};
 
@@ -16,7 +16,7 @@ const BINARY: &str = "the file is neither PEM nor one certificate in DER: export
 /// # Errors
 /// The file cannot be read, has a damaged section, or has another binary format.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
-    let pem = to_pem(&fs::read(path)?).map(String::into_bytes);
+    let pem = to_pem(&bounded_read::file(path)?).map(String::into_bytes);
     pem.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))
 }
 
@@ -25,7 +25,7 @@ pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
 /// # Errors
 /// The file cannot be read.
 pub fn replace_certificate(path: &Path, old_der: &[u8], new_pem: &str) -> io::Result<String> {
-    let bytes = fs::read(path)?;
+    let bytes = bounded_read::file(path)?;
     let text = encoding_rs::UTF_8.decode(&bytes).0;
     let parts = text.split_inclusive("-----END CERTIFICATE-----");
     let mut sections = parts.filter_map(|part| part.get(part.rfind("-----BEGIN ")?..));

@@ -21,6 +21,9 @@ use crate::{
     source_key::hash_address,
 };
 
+/// Bytes in a mapping file. The default mapping takes about 100 for each user or conversation.
+pub const FILE_BYTES_MAX: u64 = 64 << 20;
+
 const HEADER: &str = r#"# The names that `chatctl import` gives to users and conversations.
 # Do not change this file while an import is unfinished.
 #
@@ -87,10 +90,11 @@ impl Mapping {
     /// Reads a mapping file.
     ///
     /// # Errors
-    /// [`ImportError::Mapping`] if the file cannot be read, is not TOML, or has an unknown key.
+    /// [`ImportError::Mapping`] if the file cannot be read, is too large, is not TOML, or has an unknown key.
     pub fn read(path: &Path) -> Result<Self, ImportError> {
         let empty = Self { path: path.to_owned(), ..Self::default() };
-        let bytes = fs::read(path).map_err(|error| empty.error(error))?;
+        let bytes =
+            bounded_read::file_up_to(path, FILE_BYTES_MAX).map_err(|error| empty.error(error))?;
         let text = words::decode(&bytes).map_err(|error| empty.error(error))?;
         let parsed: Self = toml::from_str(&text).map_err(|error| {
             let typographic = text.lines().zip(1..).find_map(|(line, number)| {

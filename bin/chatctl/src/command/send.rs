@@ -3,7 +3,7 @@
 mod lines;
 
 use std::{
-    io::{self, IsTerminal, Read},
+    io::{self, IsTerminal},
     path::PathBuf,
 };
 
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Maximum bytes read from stdin for one message; the cluster's limit is lower.
-const STDIN_BYTES_MAX: usize = 64 << 10;
+const STDIN_BYTES_MAX: u64 = 64 << 10;
 
 pub(super) const HELP: &str = "\
 Examples:
@@ -129,18 +129,15 @@ fn from_stdin(app: &App) -> Result<String, ClientError> {
         }
         app.output.note("type the message, then press Ctrl-D on an empty line to send it");
     }
-    let mut bytes = Vec::new();
-    let limit = u64::try_from(STDIN_BYTES_MAX).unwrap_or(u64::MAX);
-    io::stdin()
-        .take(limit + 1)
-        .read_to_end(&mut bytes)
-        .map_err(|source| ClientError::Io { action: "reading stdin".to_owned(), source })?;
-    if bytes.len() > STDIN_BYTES_MAX {
-        return Err(ClientError::usage_hint(
-            format!("the message on stdin is longer than {}", format_size(STDIN_BYTES_MAX as u64)),
+    let bytes = bounded_read::to_end(io::stdin(), STDIN_BYTES_MAX).map_err(|source| {
+        if source.kind() != io::ErrorKind::FileTooLarge {
+            return ClientError::Io { action: "reading stdin".to_owned(), source };
+        }
+        ClientError::usage_hint(
+            format!("the message on stdin is longer than {}", format_size(STDIN_BYTES_MAX)),
             "use --lines to send each line as a separate message",
-        ));
-    }
+        )
+    })?;
     let mut text = words::decode(&bytes)
         .map_err(|wrong| ClientError::usage(format!("the message on stdin: {wrong}")))?;
     let trimmed_len = text.trim_end_matches(['\n', '\r', '\u{b}', '\u{c}']).len();

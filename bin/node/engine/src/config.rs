@@ -20,7 +20,6 @@ mod sso;
 mod tests;
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -479,9 +478,5 @@ pub const CLUSTER_NAME_ALLOWED: &str =
     "1 to 32 of a-z, 0-9, '.', '_' and '-', starting with a letter or digit";
 
 fn read_bounded(file: &Path) -> Result<String, String> {
-    let length = fs::metadata(file).map_err(|error| error.to_string())?.len();
-    if length > FILE_BYTES_MAX {
-        return Err(format!("the file has {length} bytes; the limit is {FILE_BYTES_MAX}"));
-    }
-    words::decode(&fs::read(file).map_err(|error| error.to_string())?)
+    words::decode(&bounded_read::file_up_to(file, FILE_BYTES_MAX).map_err(|it| it.to_string())?)
 }

@@ -11,7 +11,7 @@
 //! ```
 
 use std::{
-    fmt, fs,
+    fmt,
     path::{Path, PathBuf},
 };
 
@@ -100,7 +100,7 @@ impl Genesis {
     /// The file is unreadable, corrupt or from a newer version.
     pub fn load(data_dir: &Path) -> Result<Option<Self>, FileError> {
         let path = data_dir.join(GENESIS_FILE);
-        let bytes = match fs::read(&path) {
+        let bytes = match bounded_read::file(&path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(FileError::io("read", path)(error)),
@@ -325,6 +325,8 @@ impl PayloadV1 {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use replication::Mode;
 
     use super::*;

@@ -110,7 +110,7 @@ fn write_chatctl(config: &Config, volume: &Path) -> Result<(), NodeError> {
     let text = format!("# For chatctl inside the container. Changes are overwritten.\n{settings}");
     let file = volume.join("chatctl.toml");
     // A node must also start on a full disk.
-    if fs::read(&file).is_ok_and(|old| old == text.as_bytes()) {
+    if bounded_read::file(&file).is_ok_and(|old| old == text.as_bytes()) {
         return Ok(());
     }
     Ok(durable_fs::replace_file(&file, text.as_bytes(), Access::Public)?)

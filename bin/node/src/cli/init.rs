@@ -236,7 +236,7 @@ pub(crate) fn write_node(
     }
     write_node_dir(layout, node.id, &hosts, &toml, signer)?;
     if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
-        let roots = fs::read(file).map_err(NodeError::io("read", file))?;
+        let roots = bounded_read::file(file).map_err(NodeError::io("read", file))?;
         durable_fs::create_file(&layout.node(node.id).join(ACME_CA), &roots, Access::Public)?;
     }
     Ok(())
@@ -252,7 +252,8 @@ pub(crate) fn write_node_dir(
 ) -> Result<(), NodeError> {
     let node_dir = layout.node(node);
     let issued = signer.authority.issue(signer.cluster, node, hosts)?;
-    let ca = fs::read(layout.ca_cert()).map_err(NodeError::io("read", layout.ca_cert()))?;
+    let ca =
+        bounded_read::file(layout.ca_cert()).map_err(NodeError::io("read", layout.ca_cert()))?;
     durable_fs::create_dir(&node_dir)?;
     durable_fs::create_dir(&layout.data(node))?;
     durable_fs::create_file(&node_dir.join("ca.pem"), &ca, Access::Public)?;
@@ -293,7 +294,9 @@ pub(crate) fn share_ca_key(layout: &Layout, node: NodeId) -> Result<(), NodeErro
 /// Reads a node's metrics token, which a new node shares so that one Prometheus job scrapes both.
 pub(crate) fn metrics_token(config: &Config) -> Result<Option<Vec<u8>>, NodeError> {
     let file = &config.metrics.token_file;
-    file.is_file().then(|| fs::read(file).map_err(NodeError::io("read", file))).transpose()
+    file.is_file()
+        .then(|| bounded_read::file(file).map_err(NodeError::io("read", file)))
+        .transpose()
 }
 
 /// Writes `chatctl.toml`.

@@ -106,7 +106,7 @@ pub(crate) fn listed(node: &ClusterNode) -> Table {
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, NodeError> {
-    fs::read(path).map_err(NodeError::io("read", path))
+    bounded_read::file(path).map_err(NodeError::io("read", path))
 }
 
 /// The permissions of a CA file. Any user's `chatctl` needs it, but an operator's file may also hold the key.

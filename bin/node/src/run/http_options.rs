@@ -1,7 +1,6 @@
 //! Opens the client port, with options from the configuration.
 
 use std::{
-    fs,
     path::Path,
     time::{Duration, SystemTime},
 };
@@ -95,7 +94,7 @@ fn metrics_token(file: &Path) -> Result<Option<chat::TokenHash>, NodeError> {
     if !file.is_file() {
         return Ok(None);
     }
-    let text = fs::read_to_string(file).map_err(NodeError::io("read", file))?;
+    let text = bounded_read::text_file(file).map_err(NodeError::io("read", file))?;
     let token = chat::normalize::word(&text);
     let sizes = METRICS_TOKEN_BYTES_MIN..=METRICS_TOKEN_BYTES_MAX;
     if sizes.contains(&token.len()) && token.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -112,6 +111,8 @@ fn metrics_token(file: &Path) -> Result<Option<chat::TokenHash>, NodeError> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

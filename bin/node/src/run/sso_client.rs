@@ -1,6 +1,6 @@
 //! The HTTP client and the client secret for the single sign-on provider.
 
-use std::{fs::File, io, io::Read as _, path::Path};
+use std::{io, path::Path};
 
 use bytes::Bytes;
 use engine::{
@@ -38,8 +38,7 @@ pub(super) fn configure(
 }
 
 pub(super) fn read_secret(file: &Path) -> io::Result<String> {
-    let mut text = String::new();
-    File::open(file)?.take(SECRET_BYTES_MAX as u64 + 1).read_to_string(&mut text)?;
+    let text = bounded_read::text_file(file)?;
     let secret = chat::normalize::word(&text);
     if secret.is_empty() || text.len() > SECRET_BYTES_MAX || secret.contains(char::is_control) {
         let problem = format!("the file must have one line of 1 to {SECRET_BYTES_MAX} bytes");

@@ -1,6 +1,6 @@
 //! Invite links: `admin invite` and `admin invites`.
 
-use std::io::{self, Read as _};
+use std::io;
 
 use clap::Args;
 use comfy_table::{Table, presets};
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Maximum size of a list of addresses on stdin.
-const LIST_BYTES_MAX: usize = 64 << 10;
+const LIST_BYTES_MAX: u64 = 64 << 10;
 /// Ends a list, so that a table's header does not apply to the next value of `--email`. A node of 0.8.0 ignores
 /// this line.
 const LIST_SEPARATOR: &str = "\n\u{1e}\n";
@@ -110,18 +110,13 @@ fn address_list(values: &[String]) -> Result<String, ClientError> {
 }
 
 fn read_list() -> Result<String, ClientError> {
-    let mut bytes = Vec::new();
-    io::stdin().lock().take(LIST_BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(
-        |error| {
-            ClientError::usage_hint(
-                format!("cannot read the addresses from stdin: {error}"),
-                "redirect a text file to it",
-            )
-        },
-    )?;
-    if bytes.len() > LIST_BYTES_MAX {
-        return Err(ClientError::usage_hint("the list on stdin is longer than 64 KB", "split it"));
-    }
+    let bytes = bounded_read::to_end(io::stdin(), LIST_BYTES_MAX).map_err(|error| {
+        let is_too_large = error.kind() == io::ErrorKind::FileTooLarge;
+        ClientError::usage_hint(
+            format!("cannot read the addresses from stdin: {error}"),
+            if is_too_large { "split the list" } else { "redirect a text file to it" },
+        )
+    })?;
     // A byte order mark selects UTF-16. Bytes of other encodings are replaced, which is harmless in a name, and makes
     // an address invalid.
     let (list, ..) = encoding_rs::UTF_8.decode(&bytes);

@@ -1,5 +1,7 @@
 //! Tests that errors name the file, line, key and allowed values, and that the example file is accurate.
 
+use std::fs;
+
 use super::*;
 
 /// The shortest file that a node can run.
@@ -323,7 +325,7 @@ fn a_file_too_long_is_not_read() {
         format!("{MINIMAL}{}", "#".repeat(rest))
     };
     fs::write(&file, padding(FILE_BYTES_MAX + 1)).unwrap();
-    assert!(Config::load(&file).unwrap_err().to_string().contains("bytes; the limit is"));
+    assert!(Config::load(&file).unwrap_err().to_string().contains("the limit is 1 MB"));
     fs::write(&file, padding(FILE_BYTES_MAX)).unwrap();
     assert!(Config::load(&file).unwrap_err().to_string().contains("there is no file"));
 }

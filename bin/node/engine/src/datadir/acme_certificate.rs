@@ -5,7 +5,7 @@
 //!
 //! Format: the postcard encoding of the certificate, then its CRC-32 in little-endian order.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use chat::acme::AcmeCertificate;
 
@@ -16,7 +16,7 @@ const FILE: &str = "CERTIFICATE";
 /// Reads the copy, if there is an intact one.
 #[must_use]
 pub fn read(data_dir: &Path) -> Option<AcmeCertificate> {
-    let bytes = fs::read(data_dir.join(FILE)).ok()?;
+    let bytes = bounded_read::file(data_dir.join(FILE)).ok()?;
     let (encoded, checksum) = bytes.split_last_chunk()?;
     (crc32fast::hash(encoded) == u32::from_le_bytes(*checksum)).then_some(())?;
     postcard::from_bytes(encoded).ok()
@@ -35,6 +35,8 @@ pub fn write(data_dir: &Path, certificate: &AcmeCertificate) -> Result<(), FileE
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use chat::sealed::Sealed;
 
     use super::*;

@@ -2,7 +2,7 @@
 //! store. An address that is only in `node.toml` could be a typo, or come from a cloned host.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
 };
 
@@ -34,7 +34,7 @@ impl PendingMove {
     /// It is unreadable or damaged.
     pub fn read(data_dir: &Path) -> Result<Option<Self>, FileError> {
         let path = Self::path(data_dir);
-        match fs::read(&path) {
+        match bounded_read::file(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             read => toml::from_slice(&read.map_err(FileError::io("read", &path))?)
                 .map(Some)

@@ -110,9 +110,9 @@ fn create(volume: &Path, node: PlannedNode) -> Result<(), NodeError> {
 /// Updates `node.toml` if the flags have changed. Its other keys are kept.
 fn set_public(config: &Config, node: &PlannedNode) -> Result<(), NodeError> {
     if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
-        let roots = fs::read(file).map_err(NodeError::io("read", file))?;
+        let roots = bounded_read::file(file).map_err(NodeError::io("read", file))?;
         let copy = config.file.with_file_name(ACME_CA);
-        if !fs::read(&copy).is_ok_and(|old| old == roots) {
+        if !bounded_read::file(&copy).is_ok_and(|old| old == roots) {
             durable_fs::replace_file(&copy, &roots, Access::Public)?;
         }
     }
@@ -166,7 +166,7 @@ impl LinkPrinter {
             self.config.cluster.public.as_ref().unwrap_or_else(|| &self.config.own().client);
         let url = url.origin();
         // A restored cluster has no token.
-        let token = fs::read_to_string(layout(&self.volume).owner_token()).ok();
+        let token = bounded_read::text_file(layout(&self.volume).owner_token()).ok();
         let line = match token.filter(|_| !has_owner) {
             Some(token) => format!("Set up the team in a browser: {url}/#setup={}\n", token.trim()),
             None => format!("Holdfast is ready: {url}\n"),

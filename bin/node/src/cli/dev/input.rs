@@ -1,7 +1,8 @@
 //! The commands of `node dev`: single keys in a terminal, and lines from a pipe.
 
 use std::{
-    io::{self, BufRead, IsTerminal},
+    io::{self, IsTerminal},
+    iter,
     str::FromStr,
     sync::OnceLock,
     thread,
@@ -24,6 +25,8 @@ const KEY_USAGE: &str = "Press k to kill the leader, a number to kill or start t
                          r to start all stopped nodes, or q to quit.\n";
 /// The most bytes that are read from a terminal at once.
 const CHUNK_BYTES_MAX: usize = 4096;
+/// Bytes in a command from a pipe. A longer line ends the input.
+const LINE_BYTES_MAX: u64 = 4 << 10;
 /// The modes that are off while keys are read.
 const LINE_MODES: LocalModes = LocalModes::ICANON.union(LocalModes::ECHO);
 /// A shell sends no signal when it brings a running job to the foreground, so that is polled.
@@ -60,8 +63,9 @@ impl Input {
         } else {
             let send = move |request| events.blocking_send(Event::Request(request)).is_ok();
             thread::spawn(move || {
-                let mut lines = io::stdin().lock().lines().map_while(Result::ok);
-                lines.all(|line| send(line.parse().unwrap_or(Request::Help)))
+                let read = || bounded_read::line(io::stdin().lock(), LINE_BYTES_MAX).ok();
+                let mut lines = iter::from_fn(read).take_while(|line| !line.is_empty());
+                lines.all(|line| send(line.trim_end().parse().unwrap_or(Request::Help)))
             });
         }
         input

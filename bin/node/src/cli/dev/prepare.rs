@@ -114,7 +114,7 @@ fn plan(args: &DevArgs) -> Plan {
 
 fn load(layout: &Layout) -> Result<Cluster, NodeError> {
     let dir = layout.dir();
-    let Ok(owner_token) = fs::read_to_string(layout.owner_token()) else {
+    let Ok(owner_token) = bounded_read::text_file(layout.owner_token()) else {
         return Err(NodeError::Usage(format!(
             "{} holds an incomplete cluster (owner-token is missing): recreate it with `{PROGRAM} dev --fresh`",
             dir.display()

@@ -153,7 +153,7 @@ impl Host {
             return Err(NodeError::InUse { path: state.to_path_buf() });
         }
         let has_run = data.join(LOG_LOCK).exists();
-        let earlier = fs::read_to_string(unfinished.join(CREATED)).ok().filter(|_| !has_run);
+        let earlier = bounded_read::text_file(unfinished.join(CREATED)).ok().filter(|_| !has_run);
         let supplied = seal_key.and_then(|path| path.canonicalize().ok());
         let keys = KEY_FILES.map(|name| (name, self.etc().join(name)));
         let mut created = String::new();

@@ -1,7 +1,6 @@
 //! `node join`: reads a token, waits for the call of `invite`, stores the node's files and starts it.
 
 use std::{
-    fs,
     io::{self, BufRead as _, BufReader, IsTerminal as _, Read},
     net::SocketAddr,
     path::Path,
@@ -152,7 +151,8 @@ fn check_existing(host: &Host, config: &Config, token: &Token) -> Result<(), Nod
 }
 
 fn was_used(token: &Token, host: &Host) -> bool {
-    fs::read(host.etc().join(USED_TOKEN)).is_ok_and(|hash| hash == token_hash(&token.encode()))
+    bounded_read::file(host.etc().join(USED_TOKEN))
+        .is_ok_and(|hash| hash == token_hash(&token.encode()))
 }
 
 fn install(files: &NodeFiles, token: &Token, host: &Host, store: StoreId) -> Result<(), NodeError> {

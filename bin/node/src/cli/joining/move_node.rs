@@ -3,7 +3,7 @@
 //! The command changes only this host's files. The node then has the cluster store the address, and the other nodes'
 //! `node.toml` need no change. `node.toml` is written last, so repeating the command finishes an interrupted one.
 
-use std::{fs, net::SocketAddr};
+use std::net::SocketAddr;
 
 use engine::{
     config::{ClientUrl, ClusterNode, Config, HostPort},
@@ -88,7 +88,7 @@ fn node_toml(old: &Config, to: &HostPort) -> Result<String, NodeError> {
 fn add_endpoint(host: &Host, old: &ClientUrl, new: &ClientUrl) -> Result<(), NodeError> {
     let (file, [old, new]) =
         (host.etc().join("chatctl.toml"), [old, new].map(|url| format!("\"{url}\"")));
-    match fs::read_to_string(&file) {
+    match bounded_read::text_file(&file) {
         Ok(text) if !text.contains(&new) => {
             let text = text.replacen(&old, &format!("{new},\n  {old}"), 1);
             Owner::of(&file)?.write(&file, text.as_bytes(), Access::Public)

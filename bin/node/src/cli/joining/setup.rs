@@ -1,7 +1,6 @@
 //! `node setup`: `init` or `restore` for one node, followed by `install` and a start.
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -298,7 +297,7 @@ pub(super) fn origins(source: &str, options: &RestoreOptions) -> Vec<String> {
 fn next_steps(host: &Host, config: &Config) -> String {
     let public = config.cluster.public.as_ref();
     let url = public.unwrap_or_else(|| &config.own().client).origin();
-    let link = match fs::read_to_string(Layout::new(host.etc()).owner_token()) {
+    let link = match bounded_read::text_file(Layout::new(host.etc()).owner_token()) {
         Ok(token) => format!("Set up the team in a browser:   {url}/#setup={}", token.trim()),
         Err(_) => format!("Sign in as before:              {url}"),
     };

@@ -1,7 +1,6 @@
 //! The flags, files and prompts that give access to a bucket and its backups.
 
 use std::{
-    fs::File,
     io::{self, IsTerminal as _, Read as _},
     path::{Path, PathBuf},
 };
@@ -128,15 +127,8 @@ fn parse_file<T>(
     path: &Path,
     parse: fn(&[u8]) -> Result<T, String>,
 ) -> Result<T, NodeError> {
-    let mut bytes = Vec::new();
-    let parsed =
-        match File::open(path).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
-            Ok(length) if length as u64 > FILE_BYTES_MAX => {
-                Err(format!("it is larger than {} KB", FILE_BYTES_MAX >> 10))
-            }
-            Ok(_) => parse(&bytes),
-            Err(error) => Err(error.to_string()),
-        };
+    let bytes = bounded_read::file_up_to(path, FILE_BYTES_MAX).map_err(|error| error.to_string());
+    let parsed = bytes.and_then(|bytes| parse(&bytes));
     parsed.map_err(|problem| NodeError::Usage(format!("{flag} {}: {problem}", path.display())))
 }
 

@@ -45,7 +45,7 @@ pub(crate) fn host(config: &Config) -> Result<OffsiteHost, NodeError> {
         for SharedFile { name, path, .. } in files.iter().filter(|it| it.path.exists()) {
             saved.insert(
                 name,
-                STANDARD.encode(fs::read(path).map_err(FileError::io("read", path))?),
+                STANDARD.encode(bounded_read::file(path).map_err(FileError::io("read", path))?),
             );
         }
         Ok(serde_json::json!(saved).to_string().into_bytes())

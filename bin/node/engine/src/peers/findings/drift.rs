@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, fs,
+    fmt,
     path::PathBuf,
 };
 
@@ -70,9 +70,9 @@ impl SettingHashes {
             ("outbound.proxy_credentials_file", outbound.proxy_credentials_file.as_ref()),
             ("sso.client_secret_file", config.sso.as_ref().map(|it| &it.client_secret_file)),
         ];
-        let files = files
-            .into_iter()
-            .filter_map(|(name, path)| Some((name, fs::read_to_string(path?).unwrap_or_default())));
+        let files = files.into_iter().filter_map(|(name, path)| {
+            Some((name, bounded_read::text_file(path?).unwrap_or_default()))
+        });
         let hash = |text: &str| hex::encode(Sha256::digest(chat::normalize::word(text)));
         Self(sections.into_iter().chain(files).map(|(name, text)| (name, hash(&text))).collect())
     }
