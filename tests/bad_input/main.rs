@@ -10,6 +10,7 @@
 //! - `login`: passwords and tokens
 //! - `secrets`: secrets in the node's log
 //! - `terminal`: escape sequences in `chatctl` output
+//! - `large_input`: files and stdin past their limits, in both programs
 //! - `peer_port`: the peer port
 //! - `mutated_requests`: mutated requests
 
@@ -18,6 +19,7 @@ mod http;
 mod http2;
 mod idempotency;
 mod json_and_queries;
+mod large_input;
 mod login;
 mod mutated_requests;
 mod node_under_test;

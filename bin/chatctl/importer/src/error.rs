@@ -87,6 +87,16 @@ pub enum ImportError {
         /// The limit in bytes.
         limit: u64,
     },
+    /// A record would take too much memory once it is parsed.
+    #[error("{path} has more than {limit} JSON {what}. Shorten it, or remove it from the export")]
+    TooComplex {
+        /// The path in the archive, with the position of the record.
+        path: String,
+        /// The kind of thing, in the plural.
+        what: &'static str,
+        /// The limit.
+        limit: usize,
+    },
     /// A file is not the JSON that the format requires.
     #[error("{path} is not valid at line {line}: {cause}. Repair the file, or export again")]
     Invalid {

@@ -27,6 +27,9 @@ pub mod slack;
 mod sort;
 pub mod source;
 mod source_key;
+pub mod structure;
+
+pub use self::names::Namespace;
 
 /// Returns the directory with other projects' exports, which are not part of the repository.
 #[cfg(all(test, feature = "exports"))]

@@ -11,7 +11,7 @@ mod record;
 mod tests;
 mod text;
 
-pub use self::lines::LINE_BYTES_MAX;
+pub use self::lines::{LINE_BYTES_MAX, LINE_STRUCTURE_MAX};
 use self::{directory::Builder, posts::Converter};
 use crate::{
     error::ImportError,
@@ -22,7 +22,7 @@ use crate::{
 /// Reads the users and conversations.
 ///
 /// # Errors
-/// The source is not a Mattermost export, is truncated or corrupt, or has a line above [`LINE_BYTES_MAX`].
+/// The source is not a Mattermost export, is truncated or corrupt, or has a line past a limit.
 pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory, ImportError> {
     let mut builder = Builder::default();
     lines::read(source, |line, path, number| {

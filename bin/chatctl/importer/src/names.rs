@@ -1,9 +1,12 @@
 //! Converts names, display names, topics and file names to ones that Holdfast accepts.
 
-use std::collections::HashSet;
+use std::{
+    collections::{HashMap, HashSet},
+    ops::RangeInclusive,
+};
 
 use chat::{
-    import::free_name,
+    import::{NAME_SUFFIX_MAX, numbered_name},
     limits::{FILE_NAME_BYTES_MAX, TOPIC_BYTES_MAX},
 };
 use sha2::{Digest as _, Sha256};
@@ -27,25 +30,52 @@ pub(crate) fn from_hash(prefix: &str, key: &str) -> String {
     format!("{prefix}-{hash}")
 }
 
+/// The suffixes of taken names, by their number of digits. Within one range, a long name is shortened equally.
+pub(crate) const SUFFIX_RANGES: [RangeInclusive<u32>; 4] =
+    [2..=9, 10..=99, 100..=999, 1_000..=NAME_SUFFIX_MAX];
+const _: () = assert!(NAME_SUFFIX_MAX.ilog10() == 3, "see SUFFIX_RANGES");
+
 /// The names that are in use, among users or among channels.
 #[derive(Debug, Default)]
-pub(crate) struct Namespace(HashSet<String>);
+pub struct Namespace {
+    taken: HashSet<String>,
+    /// The suffixes that were not tried yet, by the first name of their range. So each name is tried only once.
+    untried: HashMap<String, RangeInclusive<u32>>,
+}
+
+impl FromIterator<String> for Namespace {
+    fn from_iter<I: IntoIterator<Item = String>>(names: I) -> Self {
+        Self { taken: names.into_iter().collect(), ..Self::default() }
+    }
+}
 
 impl Namespace {
     /// The namespace of users, in which the names that mention everyone are taken.
     pub(crate) fn of_users() -> Self {
-        Self(["all", "here", "channel", "everyone"].map(str::to_owned).into())
+        ["all", "here", "channel", "everyone"].map(str::to_owned).into_iter().collect()
     }
 
     /// Takes exactly this name, and returns whether it was free.
     pub(crate) fn take(&mut self, name: &str) -> bool {
-        self.0.insert(name.to_owned())
+        self.taken.insert(name.to_owned())
+    }
+
+    /// Takes the name that [`free_name`](chat::import::free_name) would choose, in amortized constant time.
+    pub fn take_free(&mut self, name: &str) -> Option<String> {
+        if self.take(name) {
+            return Some(name.to_owned());
+        }
+        SUFFIX_RANGES.into_iter().find_map(|range| {
+            let untried = self.untried.entry(numbered_name(name, *range.start())).or_insert(range);
+            untried
+                .map(|number| numbered_name(name, number))
+                .find(|it| self.taken.insert(it.clone()))
+        })
     }
 
     /// Takes `name`, with a numeric suffix if needed. When the suffixes run out, the name is derived from `key`.
     pub(crate) fn take_similar(&mut self, name: &str, prefix: &str, key: &str) -> String {
-        let name = free_name(name, |name| !self.0.contains(name));
-        let name = name.unwrap_or_else(|| from_hash(prefix, key));
+        let name = self.take_free(name).unwrap_or_else(|| from_hash(prefix, key));
         self.take(&name);
         name
     }
@@ -93,7 +123,7 @@ pub(crate) fn file_name(original: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use chat::{NewFile, import::NAME_SUFFIX_MAX, limits};
+    use chat::{NewFile, import::free_name, limits};
     use proptest::prelude::*;
 
     use super::*;
@@ -125,6 +155,17 @@ mod tests {
     }
 
     #[test]
+    fn a_suffix_is_tried_once_for_all_names_that_it_shortens_equally() {
+        let mut names = Namespace::default();
+        let untried = |names: &Namespace| names.untried.values().cloned().flatten().count();
+        for number in 0..2_000 {
+            let name = format!("{}{:02}", "a".repeat(30), number % 50);
+            assert_eq!(names.take_free(&name).is_some(), number < 50 + NAME_SUFFIX_MAX - 1);
+        }
+        assert_eq!((names.untried.len(), untried(&names)), (SUFFIX_RANGES.len(), 0));
+    }
+
+    #[test]
     fn a_topic_is_one_line_and_keeps_a_changed_name() {
         assert_eq!(topic("one\n\ttwo ", "General", "general"), "one two");
         assert_eq!(topic("", "日本語", "channel-c1"), "(originally 日本語)");
@@ -133,6 +174,17 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_namespace_chooses_as_the_cluster_does(
+            names in prop::collection::vec("a(a{27})?[ab]{0,1}(-[12]1?)?", 0..150),
+        ) {
+            let mut namespace = Namespace::default();
+            for name in names {
+                let expected = free_name(&name, |it| !namespace.taken.contains(it));
+                prop_assert_eq!(namespace.take_free(&name), expected);
+            }
+        }
+
         #[test]
         fn every_input_gives_valid_output(text in "(?s).{0,300}") {
             prop_assert!(closest_name(&text).is_none_or(|name| limits::is_name(&name)));

@@ -31,18 +31,24 @@ use crate::{
     error::ImportError,
     model::{Conversation, Directory, Message, Names, Skipped},
     source::Source,
+    structure::StructureLimits,
 };
 
 /// Unpacked bytes of one JSON file.
 pub const FILE_BYTES_MAX: u64 = 256 << 20;
 /// Bytes of one message, user or conversation in a JSON file.
 pub const RECORD_BYTES_MAX: usize = 4 << 20;
+/// The structure of one message, user or conversation. A channel can list [`USERS_MAX`] members.
+pub const RECORD_STRUCTURE_MAX: StructureLimits =
+    StructureLimits { objects: 100_000, values: 250_000 };
 /// Users, including bots and unknown authors. It bounds the memory of the [`Directory`].
 pub const USERS_MAX: usize = 200_000;
 /// Conversations. It bounds the memory of the [`Directory`].
 pub const CONVERSATIONS_MAX: usize = 200_000;
 /// Records that are handed to the converter at a time. Three such batches can be in memory.
-const BATCH_RECORDS: usize = 32;
+const BATCH_RECORDS: usize = 256;
+/// A batch also ends when its JSON has this size, so it has at most one large record.
+const BATCH_BYTES: usize = 128 << 10;
 
 /// Reads the users and conversations, and scans the messages for bots and other authors that `users.json` lacks.
 ///
@@ -129,7 +135,7 @@ pub fn messages(
         let (batches, received) = mpsc::sync_channel(1);
         let listed = &listed;
         scope.spawn(move || {
-            let mut batch = Vec::new();
+            let (mut batch, mut batch_bytes) = (Vec::new(), 0);
             // The receiver is gone only after an error of its own, which is the one that is reported.
             let mut is_wanted = true;
             let mut days = listed.iter().flat_map(|it| it.days.iter().map(move |path| (it, path)));
@@ -137,9 +143,11 @@ pub fn messages(
                 if !is_wanted {
                     return Ok(());
                 }
-                array::for_each(source, path, |record, line| {
+                array::for_each_with_size(source, path, |record, line, bytes| {
                     batch.push((conversation, path, line, record));
-                    if batch.len() == BATCH_RECORDS {
+                    batch_bytes += bytes;
+                    if batch.len() == BATCH_RECORDS || batch_bytes >= BATCH_BYTES {
+                        batch_bytes = 0;
                         is_wanted = batches.send(Ok(std::mem::take(&mut batch))).is_ok();
                     }
                     Ok(())

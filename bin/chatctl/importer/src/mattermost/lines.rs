@@ -5,10 +5,13 @@ use std::io::{BufRead, BufReader, Read};
 use serde::de::IgnoredAny;
 
 use super::record::Line;
-use crate::{error::ImportError, source::Source};
+use crate::{error::ImportError, source::Source, structure::StructureLimits};
 
 /// Bytes in one line, which holds a post with all its replies.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
+/// The structure of one line. A real thread reaches [`LINE_BYTES_MAX`] first.
+pub const LINE_STRUCTURE_MAX: StructureLimits =
+    StructureLimits { objects: 250_000, values: 1_000_000 };
 
 const CREATE_EXPORT: &str = "Create one with `mmctl export create`";
 
@@ -37,6 +40,12 @@ pub(super) fn read(
         if text.is_empty() {
             continue;
         }
+        let structure =
+            LINE_STRUCTURE_MAX.check(text.as_bytes(), || format!("line {number} of {path}"));
+        if structure.is_err() && !has_version {
+            return check_version(&name, None);
+        }
+        structure?;
         let line = parse(text);
         if !has_version {
             check_version(&name, line.as_ref().ok())?;

@@ -375,6 +375,21 @@ fn lines_are_read_up_to_the_limit() {
     assert!(error.contains("line 2 of import.jsonl is too large") && error.contains("16 MB"));
 }
 
+#[test]
+fn a_line_with_too_many_objects_is_refused() {
+    let objects = r#"{"a":0},"#.repeat(super::LINE_STRUCTURE_MAX.objects);
+    for post in
+        [format!(r#"{{"props":{{"a":[{objects}0]}}}}"#), format!(r#"{{"replies":[{objects}0]}}"#)]
+    {
+        let export = format!("{VERSION}\n{{\"type\":\"post\",\"post\":{post}}}");
+        let error = error(&[("import.jsonl", &export)]);
+        assert!(
+            error.contains("line 2 of import.jsonl has more than 250000 JSON objects"),
+            "{error}"
+        );
+    }
+}
+
 #[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {

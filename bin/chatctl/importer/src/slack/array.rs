@@ -7,7 +7,7 @@ use std::io::Read;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::{FILE_BYTES_MAX, RECORD_BYTES_MAX};
+use super::{FILE_BYTES_MAX, RECORD_BYTES_MAX, RECORD_STRUCTURE_MAX};
 use crate::{error::ImportError, source::Source};
 
 /// Bytes that are added to the window at a time.
@@ -28,6 +28,15 @@ pub(super) fn for_each<T: DeserializeOwned>(
     path: &str,
     mut visit: impl FnMut(Option<T>, u64) -> Result<(), ImportError>,
 ) -> Result<(), ImportError> {
+    for_each_with_size(source, path, |item, line, _bytes| visit(item, line))
+}
+
+/// Like [`for_each`], and also passes the size of the item's JSON.
+pub(super) fn for_each_with_size<T: DeserializeOwned>(
+    source: &mut Source,
+    path: &str,
+    mut visit: impl FnMut(Option<T>, u64, usize) -> Result<(), ImportError>,
+) -> Result<(), ImportError> {
     check_size(source, path)?;
     let reader = source.read(path)?;
     let mut window =
@@ -38,9 +47,11 @@ pub(super) fn for_each<T: DeserializeOwned>(
     if !window.skip(b"null")? {
         window.expect(b"[", "expected a JSON array in UTF-8")?;
         if !window.skip(b"]")? {
-            visit(window.item()?, window.lines as u64 + 1)?;
-            while window.skip(b",")? {
-                visit(window.item()?, window.lines as u64 + 1)?;
+            loop {
+                visit(window.item()?, window.lines as u64 + 1, window.at - window.counted)?;
+                if !window.skip(b",")? {
+                    break;
+                }
             }
             window.expect(b"]", "expected `,` or `]`")?;
         }
@@ -126,8 +137,7 @@ impl<R: Read> Window<'_, R> {
                     return Err(self.invalid(error.line(), cause));
                 }
                 _ if length > RECORD_BYTES_MAX => {
-                    let path = format!("the record at line {} of {}", self.line(), self.path);
-                    let limit = RECORD_BYTES_MAX as u64;
+                    let (path, limit) = (self.place(), RECORD_BYTES_MAX as u64);
                     return Err(ImportError::TooLarge { path, what: "one record", limit });
                 }
                 // A number at the end of the window may continue.
@@ -140,7 +150,14 @@ impl<R: Read> Window<'_, R> {
                 }
                 Ok(_) | Err(_) => self.extend()?,
             }
+            // Valid JSON within one chunk is too short to exceed the limits.
+            RECORD_STRUCTURE_MAX.check(self.rest(), || self.place())?;
         }
+    }
+
+    /// Describes the current item.
+    fn place(&self) -> String {
+        format!("the record at line {} of {}", self.line(), self.path)
     }
 
     /// The line of the first byte that is not parsed yet.

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
-    import::{ConversationKind, free_name},
+    import::ConversationKind,
     limits::{FILES_MAX, SECOND_US},
 };
-use importer::plan::{Plan, PlannedConversation};
+use importer::{
+    Namespace,
+    plan::{Plan, PlannedConversation},
+};
 
 use super::archive_error;
 use crate::{
@@ -91,12 +94,11 @@ impl Survey {
     /// Applies the cluster's rule for taken names. A name that the owner cannot see may still cause a suffix.
     pub(super) fn expected_names(&self, plan: &Plan) -> ExpectedNames {
         let (roster, matches) = (plan.roster(), plan.matches());
-        let take = |taken: &mut BTreeSet<String>, name: &str| {
-            let name = free_name(name, |it| !taken.contains(it)).unwrap_or_else(|| name.to_owned());
-            taken.insert(name.clone());
-            name
+        let take = |taken: &mut Namespace, name: &str| {
+            taken.take_free(name).unwrap_or_else(|| name.to_owned())
         };
-        let (mut usernames, mut channels) = (self.usernames.clone(), self.channels.clone());
+        let [mut usernames, mut channels] =
+            [&self.usernames, &self.channels].map(|names| names.iter().cloned().collect());
         let accounts = roster.accounts.iter().zip(&matches.accounts).map(|(it, earlier)| {
             if let Some(earlier) = earlier {
                 earlier.name.trim_start_matches('@').to_owned()

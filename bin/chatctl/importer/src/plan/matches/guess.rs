@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chat::import::{ConversationKind, Earlier, free_name};
+use chat::import::{ConversationKind, Earlier, numbered_name};
 
 use crate::{
+    names::SUFFIX_RANGES,
     plan::{PlannedConversation, Roster},
     source_key,
 };
@@ -35,15 +36,19 @@ impl Guesses {
             unlinked.iter().filter(|it| it.progress.is_none()).map(|it| (&*it.name, *it)).collect();
         let mut accounts: Vec<_> = roster.accounts.iter().map(|it| find(&it.key, false)).collect();
         // Exact names go first, so that `bob` does not take the account of another user called `bob-2`.
+        let mut numbered = by_stem_and_suffix(users.keys().copied());
         for allows_suffix in [false, true] {
             let open = (roster.accounts.iter().zip(&mut accounts))
                 .filter(|(it, found)| found.is_none() && !it.is_merged(owner));
             for (account, found) in open {
-                let is_imported = |name: &str| {
-                    !allows_suffix || users.is_empty() || users.contains_key(&*format!("@{name}"))
-                };
-                *found = free_name(&account.name, is_imported)
-                    .and_then(|name| users.remove(&*format!("@{name}")));
+                let label = format!("@{}", account.name);
+                *found = users.remove(&*label);
+                while allows_suffix
+                    && found.is_none()
+                    && let Some(label) = take_lowest_suffix(&mut numbered, &account.name)
+                {
+                    *found = users.remove(label);
+                }
             }
         }
         let usernames: Vec<_> = (roster.accounts.iter().zip(&accounts))
@@ -105,5 +110,28 @@ fn likeness(
             + 3 * u8::from(has_created)
             + u8::from(has_name)
             + u8::from(suffix == Some(""))
+    })
+}
+
+/// Indexes the labels that end in a number, such as `@bob-2`, so that no account has to try every suffix.
+fn by_stem_and_suffix<'a>(
+    labels: impl Iterator<Item = &'a str>,
+) -> BTreeMap<(String, u32), &'a str> {
+    let key = |label: &str| {
+        let (stem, digits) = label.strip_prefix('@')?.rsplit_once('-')?;
+        Some((stem.to_owned(), digits.parse().ok().filter(|_| !digits.starts_with('0'))?))
+    };
+    labels.filter_map(|label| Some((key(label)?, label))).collect()
+}
+
+/// Removes the first label that `name` gets with a suffix.
+fn take_lowest_suffix<'a>(
+    numbered: &mut BTreeMap<(String, u32), &'a str>,
+    name: &str,
+) -> Option<&'a str> {
+    SUFFIX_RANGES.into_iter().find_map(|range| {
+        let stem = numbered_name(name, *range.start()).rsplit_once('-')?.0.to_owned();
+        let keys = (stem.clone(), *range.start())..=(stem, *range.end());
+        numbered.extract_if(keys, |_, _| true).next().map(|(_, label)| label)
     })
 }

@@ -13,6 +13,7 @@ use crate::{
         Source,
         tests::{CENTRAL_HEADER, Files, packings, patch, stored, zip},
     },
+    structure::StructureLimits,
 };
 
 fn day(user: &str, text: &str) -> Value {
@@ -181,6 +182,18 @@ fn files_and_records_are_limited() {
     let record = |bytes: usize| parse_day(format!(r#"[{{"x":"{}"}}]"#, "x".repeat(bytes - 8)));
     assert_eq!(record(RECORD_BYTES_MAX).unwrap().skipped(), [("invalid_record", 1)]);
     assert_matches!(record(RECORD_BYTES_MAX + 1), Err(ImportError::TooLarge { .. }));
+}
+
+#[test]
+fn the_objects_and_values_of_a_record_are_limited() {
+    let StructureLimits { objects, values } = crate::slack::RECORD_STRUCTURE_MAX;
+    // The record itself is an object with one value.
+    for (item, count_max) in [("{}", objects - 1), ("0", values - 1)] {
+        let day =
+            |count| format!(r#"[{{}}, {{"blocks":[{}]}}, {{}}]"#, vec![item; count].join(","));
+        assert_eq!(parse_day(day(count_max)).unwrap().skipped(), [("invalid_record", 3)]);
+        assert_matches!(parse_day(day(count_max + 1)), Err(ImportError::TooComplex { .. }));
+    }
 }
 
 #[test]
