@@ -293,11 +293,19 @@ fn api_token() -> Result<Option<String>, ClientError> {
 pub(crate) async fn all_pages<T>(
     fetch: impl AsyncFn(Option<&str>) -> Result<Page<T>, ClientError>,
 ) -> Result<Vec<T>, ClientError> {
+    pages_until(fetch, |_| false).await
+}
+
+/// Fetches the pages of a list, up to the one that has an item for which `is_last` holds.
+pub(crate) async fn pages_until<T>(
+    fetch: impl AsyncFn(Option<&str>) -> Result<Page<T>, ClientError>,
+    mut is_last: impl FnMut(&T) -> bool,
+) -> Result<Vec<T>, ClientError> {
     let (mut items, mut after) = (Vec::new(), None);
     loop {
         let page = fetch(after.as_deref()).await?;
+        after = page.next.filter(|_| !page.items.iter().any(&mut is_last));
         items.extend(page.items);
-        after = page.next;
         if after.is_none() {
             return Ok(items);
         }

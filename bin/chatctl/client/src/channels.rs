@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Client, ClientError, Page, PendingAction, User, client::call::IdempotencyKey,
+    Client, ClientError, PAGE_ITEMS_MAX, Page, PendingAction, User, client::call::IdempotencyKey,
     pagination::page_query,
 };
 
@@ -174,7 +174,11 @@ impl Client {
         channel: &str,
         after: Option<&str>,
     ) -> Result<Page<User>, ClientError> {
-        self.get(vec!["channels", channel, "members"], page_query(None, after, None)).await
+        self.get(
+            vec!["channels", channel, "members"],
+            page_query(None, after, Some(PAGE_ITEMS_MAX)),
+        )
+        .await
     }
 
     /// Lists a channel's members by name, with all profile and membership fields.
@@ -183,7 +187,11 @@ impl Client {
         channel: &str,
         after: Option<&str>,
     ) -> Result<Page<User>, ClientError> {
-        self.get(vec!["channels", channel, "members"], page_query(None, after, None)).await
+        self.get(
+            vec!["channels", channel, "members"],
+            page_query(None, after, Some(PAGE_ITEMS_MAX)),
+        )
+        .await
     }
 
     /// Removes a user from a channel. A private channel is also taken off all existing invites.

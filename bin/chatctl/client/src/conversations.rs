@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
-    Client, ClientError, Message, Page, client::call::IdempotencyKey, pagination::page_query,
+    Client, ClientError, Message, PAGE_ITEMS_MAX, Page, client::call::IdempotencyKey,
+    pagination::page_query,
 };
 
 /// A message's recipient: a user or a channel.
@@ -110,7 +111,16 @@ impl Client {
         &self,
         after: Option<&str>,
     ) -> Result<Page<Conversation>, ClientError> {
-        self.get(vec!["conversations"], page_query(None, after, None)).await
+        self.get(vec!["conversations"], page_query(None, after, Some(PAGE_ITEMS_MAX))).await
+    }
+
+    /// Returns one conversation of the inbox, or `None` if it is not listed there.
+    ///
+    /// # Errors
+    /// See [`ClientError`]. A node of version 0.8 refuses it with status 400.
+    pub async fn conversation(&self, of: &Target) -> Result<Option<Conversation>, ClientError> {
+        let page: Page<_> = self.get(vec!["conversations"], vec![("in", of.to_string())]).await?;
+        Ok(page.items.into_iter().next())
     }
 
     /// Closes a direct conversation or a group DM until its next message, or reopens it. Idempotent.

@@ -4,7 +4,9 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::{Client, ClientError, Page, client::call::IdempotencyKey, pagination::page_query};
+use crate::{
+    Client, ClientError, PAGE_ITEMS_MAX, Page, client::call::IdempotencyKey, pagination::page_query,
+};
 
 /// A name that mentions several people.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -22,7 +24,7 @@ pub struct UserGroup {
 impl Client {
     /// Lists a page of user groups.
     pub async fn user_groups(&self, after: Option<&str>) -> Result<Page<UserGroup>, ClientError> {
-        self.get(vec!["usergroups"], page_query(None, after, None)).await
+        self.get(vec!["usergroups"], page_query(None, after, Some(PAGE_ITEMS_MAX))).await
     }
 
     /// Creates a user group. Requires the admin role.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, str::FromStr};
 use clap::Args;
 use holdfast_client::Target;
 
-use super::inbox::all_conversations;
+use super::inbox::find_conversation;
 use crate::{ClientError, app::App, args::Name, output::visible_line};
 
 #[derive(Args, Debug)]
@@ -62,10 +62,12 @@ impl Recipients {
         let me = client.me().await?.name;
         let others = users.iter().map(|user| user.to_ascii_lowercase()).filter(|user| *user != me);
         let wanted: BTreeSet<_> = others.collect();
-        let all = all_conversations(client).await?;
-        let group = all
-            .into_iter()
-            .find(|it| !wanted.is_empty() && BTreeSet::from_iter(it.people.clone()) == wanted);
+        if wanted.is_empty() {
+            return Ok(None);
+        }
+        let group =
+            find_conversation(client, |it| BTreeSet::from_iter(it.people.clone()) == wanted)
+                .await?;
         group.map(|group| group.conversation.parse()).transpose()
     }
 }

@@ -3,8 +3,8 @@
 use comfy_table::{Table, presets};
 
 use crate::{
-    Client, ClientError, Conversation, Message,
-    app::App,
+    Client, ClientError, Conversation, Message, Target,
+    app::{App, pages_until},
     command::group_dm::participants,
     output::{columns, visible, visible_line},
 };
@@ -36,15 +36,37 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
 }
 
 pub(super) async fn all_conversations(client: &Client) -> Result<Vec<Conversation>, ClientError> {
-    let mut all = Vec::new();
-    let mut after = None;
-    loop {
-        let page = client.conversations(after.as_deref()).await?;
-        all.extend(page.items);
-        after = page.next;
-        if after.is_none() {
-            return Ok(all);
+    conversations_until(client, |_| false).await
+}
+
+/// Lists the most recently active conversations, at least up to the one for which `is_last` holds.
+pub(super) async fn conversations_until(
+    client: &Client,
+    is_last: impl FnMut(&Conversation) -> bool,
+) -> Result<Vec<Conversation>, ClientError> {
+    pages_until(async |after| client.conversations(after).await, is_last).await
+}
+
+/// Returns the first conversation that is wanted.
+pub(super) async fn find_conversation(
+    client: &Client,
+    is_wanted: impl Fn(&Conversation) -> bool,
+) -> Result<Option<Conversation>, ClientError> {
+    Ok(conversations_until(client, &is_wanted).await?.into_iter().find(is_wanted))
+}
+
+/// Returns one conversation, or `None` if the inbox does not list it.
+pub(super) async fn conversation(
+    app: &App,
+    of: &Target,
+) -> Result<Option<Conversation>, ClientError> {
+    match app.client()?.conversation(of).await {
+        // A node of version 0.8 does not know the query parameter.
+        Err(ClientError::Refused { status: 400, .. }) => {
+            let label = app.current_label(of).await?;
+            find_conversation(app.client()?, |it| it.conversation == label).await
         }
+        result => result,
     }
 }
 

@@ -9,7 +9,7 @@ use clap::Args;
 use crate::{
     Client, ClientError, History, HistoryQuery, Message, PAGE_ITEMS_MAX, Target,
     app::App,
-    command::{inbox::all_conversations, messages::with_message_id},
+    command::{inbox, messages::with_message_id},
 };
 
 const LIMIT_DEFAULT: u64 = 50;
@@ -105,7 +105,7 @@ async fn print_history(
     if let Some(after) = args.after {
         let mut pages = Pages { view, ..Pages::new(client, to.clone(), after) };
         while left > 0 {
-            let Some(message) = pages.next().await? else { break };
+            let Some(message) = pages.next(left).await? else { break };
             printer.message(&message)?;
             left -= 1;
         }
@@ -142,30 +142,25 @@ async fn unread(
     printer: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
     let (client, me) = (app.client()?, app.username().await?);
-    let wanted = match only {
-        Some(target) => Some(app.current_label(target).await?),
-        None => None,
+    let conversations = match only {
+        Some(target) => Vec::from_iter(inbox::conversation(app, target).await?),
+        None => inbox::all_conversations(client).await?,
     };
-    let mut heads = BTreeMap::new();
-    for conversation in all_conversations(client).await? {
-        let is_wanted = wanted.as_ref().is_none_or(|wanted| *wanted == conversation.conversation);
-        if conversation.unread == 0 || !is_wanted {
-            continue;
-        }
+    let (mut heads, mut left) = (BTreeMap::new(), limit.unwrap_or(u64::MAX));
+    for conversation in conversations.into_iter().filter(|it| it.unread > 0) {
         let of: Target = conversation.conversation.parse()?;
         let mut pages = Pages::new(client, of, conversation.read_upto);
-        if let Some(message) = pages.next().await? {
+        if let Some(message) = pages.next(left).await? {
             heads.insert(message.id, (message, pages));
         }
     }
-    let mut left = limit.unwrap_or(u64::MAX);
     while left > 0 {
         let Some((_, (message, mut pages))) = heads.pop_first() else { break };
         if message.author != me && !message.deleted {
             printer.message(&message)?;
             left -= 1;
         }
-        if let Some(next) = pages.next().await? {
+        if let Some(next) = pages.next(left).await? {
             heads.insert(next.id, (next, pages));
         }
     }
@@ -180,17 +175,29 @@ struct Pages<'a> {
     after: u64,
     items: VecDeque<Message>,
     more: bool,
+    is_started: bool,
 }
 
 impl<'a> Pages<'a> {
     fn new(client: &'a Client, of: Target, after: u64) -> Self {
-        Self { client, of, view: View::All, after, items: VecDeque::new(), more: true }
+        Self {
+            client,
+            of,
+            view: View::All,
+            after,
+            items: VecDeque::new(),
+            more: true,
+            is_started: false,
+        }
     }
 
-    async fn next(&mut self) -> Result<Option<Message>, ClientError> {
-        if self.items.is_empty() && self.more {
-            let query =
-                HistoryQuery { before: None, after: Some(self.after), limit: Some(PAGE_ITEMS_MAX) };
+    /// `left` is the number of messages that may still be shown, including this one.
+    async fn next(&mut self, left: u64) -> Result<Option<Message>, ClientError> {
+        if self.items.is_empty() && self.more && left > 0 {
+            // A second page is needed if messages are not shown, and there may be many of those.
+            let limit = if self.is_started { PAGE_ITEMS_MAX } else { left.min(PAGE_ITEMS_MAX) };
+            let query = HistoryQuery { before: None, after: Some(self.after), limit: Some(limit) };
+            self.is_started = true;
             let page = fetch_page(self.client, &self.of, self.view, query).await?;
             self.more = page.more_after;
             self.items = page.items.into();

@@ -4,7 +4,9 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    Client, ClientError, HistoryQuery, Target, app::App, command::messages::with_message_id,
+    ClientError, HistoryQuery, Target,
+    app::App,
+    command::{inbox, messages::with_message_id},
     output::visible_line,
 };
 
@@ -32,7 +34,7 @@ pub(super) async fn mark(app: &App, args: MarkArgs) -> Result<(), ClientError> {
     let newest = client.history(&to, query).await?.items.last().map_or(0, |message| message.seq);
     let upto = upto.unwrap_or(newest);
     client.mark_read(&to, upto).await?;
-    let marker = read_marker(client, &to).await?.max(upto.min(newest));
+    let marker = read_marker(app, &to).await?.max(upto.min(newest));
     let text = format!("{to} is read up to {marker}");
     app.output.done(&json!({"conversation": to.to_string(), "read_upto": marker}), &text)
 }
@@ -49,23 +51,13 @@ pub(super) async fn unread(app: &App, args: UnreadArgs) -> Result<(), ClientErro
     let client = app.client()?;
     let message = client.message(id).await.map_err(|error| with_message_id(id, error))?;
     client.unread_from(id).await.map_err(|error| with_message_id(id, error))?;
-    let upto = read_marker(client, &message.conversation.parse()?).await?;
+    let upto = read_marker(app, &message.conversation.parse()?).await?;
     let conversation = visible_line(&message.conversation);
     let object = json!({"conversation": message.conversation, "read_upto": upto});
     app.output.done(&object, &format!("{conversation} is read up to {upto}"))
 }
 
 /// Returns the read marker, or 0 for a conversation that is not listed.
-async fn read_marker(client: &Client, to: &Target) -> Result<u64, ClientError> {
-    let label = to.to_string();
-    let mut after = None;
-    loop {
-        let page = client.conversations(after.as_deref()).await?;
-        let found = page.items.iter().find(|one| one.conversation.eq_ignore_ascii_case(&label));
-        match (found, page.next) {
-            (Some(conversation), _) => return Ok(conversation.read_upto),
-            (None, None) => return Ok(0),
-            (None, next) => after = next,
-        }
-    }
+async fn read_marker(app: &App, to: &Target) -> Result<u64, ClientError> {
+    Ok(inbox::conversation(app, to).await?.map_or(0, |it| it.read_upto))
 }

@@ -1,16 +1,16 @@
 //! Followed threads: `threads`, and `thread` with its subcommands.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{Args, Subcommand};
 use comfy_table::{Table, presets};
 use serde_json::json;
 
 use crate::{
-    Client, ClientError, PAGE_ITEMS_MAX, Thread,
-    app::App,
+    ClientError, PAGE_ITEMS_MAX,
+    app::{App, all_pages},
     command::{
-        inbox::{all_conversations, display_label, excerpt},
+        inbox::{conversations_until, display_label, excerpt},
         messages::with_message_id,
     },
     output::{columns, visible_line},
@@ -88,7 +88,9 @@ async fn mark_unread(app: &App, id: u64) -> Result<(), ClientError> {
 
 pub(super) async fn list(app: &App, args: ThreadsArgs) -> Result<(), ClientError> {
     let client = app.client()?;
-    let threads = all_threads(client, args.unread).await?;
+    let threads =
+        all_pages(async |after| client.threads(args.unread, after, Some(PAGE_ITEMS_MAX)).await)
+            .await?;
     if app.output.is_json() {
         return threads.iter().try_for_each(|thread| app.output.item(thread, ""));
     }
@@ -96,7 +98,11 @@ pub(super) async fn list(app: &App, args: ThreadsArgs) -> Result<(), ClientError
         app.output.note(if args.unread { "no unread threads" } else { "you follow no threads" });
         return Ok(());
     }
-    let conversations = all_conversations(client).await?;
+    // The list has the participants of group DMs.
+    let mut missing: BTreeSet<_> = threads.iter().map(|it| it.conversation.as_str()).collect();
+    let conversations =
+        conversations_until(client, |it| missing.remove(&*it.conversation) && missing.is_empty())
+            .await?;
     let labels: BTreeMap<_, _> =
         conversations.iter().map(|it| (&it.conversation, display_label(it))).collect();
     let mut table = Table::new();
@@ -120,17 +126,4 @@ pub(super) async fn list(app: &App, args: ThreadsArgs) -> Result<(), ClientError
         ]);
     }
     app.output.line(&columns(&table))
-}
-
-async fn all_threads(client: &Client, unread_only: bool) -> Result<Vec<Thread>, ClientError> {
-    let (mut all, mut after) = (Vec::new(), None);
-    loop {
-        // Each item has two messages, and half a page keeps the response as small as a page of history.
-        let page = client.threads(unread_only, after.as_deref(), Some(PAGE_ITEMS_MAX / 2)).await?;
-        all.extend(page.items);
-        after = page.next;
-        if after.is_none() {
-            return Ok(all);
-        }
-    }
 }

@@ -166,7 +166,7 @@ pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
             json!({"error": {"code": "not_allowed", "message": "only admins", "hint": "ask one"}}),
         ),
         "POST /v1/messages" => (201, message(20, "@bob", 3, "alice", "hi")),
-        "GET /v1/conversations" => {
+        _ if line.starts_with("GET /v1/conversations?") => {
             let conversation = |name: &str, unread: u64, read_upto: u64| {
                 json!({"conversation": name, "unread": unread, "mentions": 0,
                     "last": message(15, name, 3, "bob", "c"), "read_upto": read_upto})
@@ -176,9 +176,13 @@ pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
                 conversation("@bob", 1, 0),
                 conversation("@eve", 0, 9),
             ];
-            (200, json!({"items": items, "next": null}))
+            let only =
+                line.split_once("in=").map(|it| it.1.replace("%23", "#").replace("%40", "@"));
+            let is_wanted =
+                |it: &&Value| only.as_ref().is_none_or(|only| it["conversation"] == **only);
+            (200, json!({"items": Vec::from_iter(items.iter().filter(is_wanted)), "next": null}))
         }
-        "GET /v1/channels/general/messages?after=1&limit=200" => {
+        _ if line.starts_with("GET /v1/channels/general/messages?after=1&") => {
             let items = [
                 message(11, "#general", 2, "bob", "a"),
                 message(13, "#general", 3, "alice", "mine"),
@@ -186,7 +190,7 @@ pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
             ];
             (200, json!({"items": items, "more_before": true, "more_after": false}))
         }
-        "GET /v1/direct/bob/messages?after=0&limit=200" => {
+        _ if line.starts_with("GET /v1/direct/bob/messages?after=0&") => {
             let items = [message(12, "@bob", 1, "bob", "b\u{1b}[2J")];
             (200, json!({"items": items, "more_before": false, "more_after": false}))
         }

@@ -7,6 +7,7 @@ mod errors;
 mod fixture;
 mod happy_path;
 mod import;
+mod large_team;
 mod messages;
 mod sign_in;
 mod time_zone;

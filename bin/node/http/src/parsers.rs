@@ -160,6 +160,7 @@ pub const PARSERS: &[Parser] = &[
     query::<api::presence::PresenceQuery>("PresenceQuery"),
     query::<wire::Paging>("Paging"),
     query::<wire::InboxQuery>("InboxQuery"),
+    query::<api::history::ConversationsQuery>("ConversationsQuery"),
     query::<api::activity::ReactedQuery>("ReactedQuery"),
     query::<wire::EventsQuery>("EventsQuery"),
     query::<api::cluster::HashQuery>("HashQuery"),

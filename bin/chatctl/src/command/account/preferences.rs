@@ -5,10 +5,7 @@ use clap::Args;
 use jiff::ZonedDateTime;
 use serde_json::json;
 
-use crate::{
-    ClientError, Target, app::App, args::when, command::inbox::all_conversations,
-    output::visible_line,
-};
+use crate::{ClientError, Target, app::App, args::when, command::inbox, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct FavoriteArgs {
@@ -175,13 +172,10 @@ fn is_time_range(hours: &str) -> bool {
 
 /// The conversation's id, which is stable across renames.
 async fn conversation_id(app: &App, to: &Target) -> Result<String, ClientError> {
-    let label = to.to_string();
-    let all = all_conversations(app.client()?).await?;
-    let found = all.into_iter().find(|known| known.conversation == label);
-    let id = found.map(|known| known.id);
+    let id = inbox::conversation(app, to).await?.map(|known| known.id);
     id.ok_or_else(|| {
         ClientError::usage_hint(
-            format!("{label} is not one of your conversations"),
+            format!("{to} is not one of your conversations"),
             "`chatctl inbox` lists your conversations",
         )
     })

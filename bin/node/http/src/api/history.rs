@@ -18,7 +18,7 @@ use crate::{
     error::ApiError,
     render::{job_bytes, respond},
     request::{Params, Segment},
-    wire::{Format, InboxQuery, Page, ReactionFormat},
+    wire::{Format, Page, ReactionFormat},
 };
 
 super::table! {
@@ -38,7 +38,7 @@ super::table! {
 
     /// List your conversations, most recently active first.
     get "/v1/conversations" => conversations [guest, socket, gzip] {
-        tag = "message", params(Fresh, InboxQuery),
+        tag = "message", params(Fresh, ConversationsQuery),
         responses((status = 200, description = "A page of conversations", body = Page<Conversation>)),
     }
 }
@@ -61,9 +61,14 @@ async fn direct_history(
 
 async fn conversations(
     Reader { caller, call }: Reader,
-    Params(params): Params<InboxQuery>,
+    Params(params): Params<ConversationsQuery>,
 ) -> Result<Response, ApiError> {
-    let (items, next) = call.conversations(caller, params.after, params.limit).await?;
+    let (items, next) = match &params.to {
+        Some(to) => {
+            (Vec::from_iter(call.own_conversation(caller, &Target::parse(to)?).await?), None)
+        }
+        None => call.conversations(caller, params.after, params.limit).await?,
+    };
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
     let bytes = job_bytes(params.format, items.iter().flat_map(|item| &item.last));
     let body = move || {
@@ -107,6 +112,33 @@ pub(crate) fn window(params: &HistoryQuery) -> Result<Window, ApiError> {
         (None, None, Some(seq)) => Ok(Window::Around(seq)),
         _ => Err(ApiError::malformed("use only one of `before`, `after` and `around`")),
     }
+}
+
+/// Query parameters for the conversation list.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct ConversationsQuery {
+    /// Return only this conversation, `#channel` or `@user`, if it is one of yours. `after` and `limit` are then ignored.
+    #[serde(rename = "in")]
+    #[cfg_attr(test, param(value_type = Option<String>, example = "#general"))]
+    to: Option<String>,
+    #[cfg_attr(test, param(value_type = Option<schema::DecimalId>))]
+    after: Option<u64>,
+    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
+    limit: Option<usize>,
+    /// With `rich`, each message also has its parsed Markdown.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    format: Format,
+    /// With `summary`, `reactions` has at most three names per emoji, yours first, and `reaction_counts` the totals.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    reactions: ReactionFormat,
+    #[serde(rename = "consistency")]
+    #[cfg_attr(test, param(ignore))]
+    _consistency: Option<String>,
 }
 
 /// Query parameters for a conversation's history.

@@ -104,6 +104,26 @@ async fn cursor_stays_valid_while_items_are_added() {
 }
 
 #[tokio::test]
+async fn one_conversation_is_looked_up_as_the_list_has_it() {
+    let node = Node::start();
+    let (ann, bob) = (node.register("ann").await, node.register("bob").await);
+    make(&node, &ann, "talk").await;
+    make(&node, &bob, "other").await;
+    node.send(&bob, "@ann", "hello").await;
+    let all = node.get("/v1/conversations", &ann).await.json["items"].clone();
+    for (label, items) in [
+        ("%40bob", json!([all[0]])),
+        ("%23talk", json!([all[1]])),
+        ("%23other", json!([])),
+        ("%23none", json!([])),
+        ("%40nobody", json!([])),
+    ] {
+        let found = node.get(&format!("/v1/conversations?in={label}"), &ann).await;
+        assert_eq!(found.json, json!({"items": items, "next": null}), "{label}");
+    }
+}
+
+#[tokio::test]
 async fn history_is_read_from_either_end_and_from_the_middle() {
     let node = Node::start();
     let ann = node.register("ann").await;

@@ -400,9 +400,32 @@ impl RequestContext {
     ) -> Result<(Vec<Conversation>, Option<u64>), ServiceError> {
         let limit = page_size(limit)?;
         let page = self.read_state(|state| state.inbox(caller.account, after, limit))?;
-        let metas: Vec<MessageMeta> = page.items.iter().filter_map(|item| item.last).collect();
+        Ok((self.with_last_messages(caller, page.items).await?, page.next))
+    }
+
+    /// Returns one of the caller's conversations, or `None` if they are not a member of such a one.
+    ///
+    /// # Errors
+    /// This node cannot read its log.
+    pub async fn own_conversation(
+        &self,
+        caller: Caller,
+        to: &Target,
+    ) -> Result<Option<Conversation>, ServiceError> {
+        let item = self.read_state(|state| {
+            state.inbox_item(caller.account, state.resolve(caller.account, to).ok()??)
+        });
+        Ok(self.with_last_messages(caller, Vec::from_iter(item)).await?.pop())
+    }
+
+    async fn with_last_messages(
+        &self,
+        caller: Caller,
+        items: Vec<chat::InboxItem>,
+    ) -> Result<Vec<Conversation>, ServiceError> {
+        let metas: Vec<MessageMeta> = items.iter().filter_map(|item| item.last).collect();
         let mut last = self.messages(caller.account, &metas).await?.into_iter().peekable();
-        let items = page.items.into_iter().map(|item| Conversation {
+        let items = items.into_iter().map(|item| Conversation {
             id: item.id,
             label: item.conversation,
             title: item.title,
@@ -415,7 +438,7 @@ impl RequestContext {
             closed: item.closed,
             last: item.last.and_then(|meta| last.next_if(|message| message.id == meta.id)),
         });
-        Ok((items.collect(), page.next))
+        Ok(items.collect())
     }
 
     /// Returns a message.

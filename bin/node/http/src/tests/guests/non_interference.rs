@@ -425,6 +425,12 @@ fn requests(
         ("GET", "/v1/channels") => {
             each(&["", "?limit=1", "?match=s*", "?after=project"], &str::to_owned)
         }
+        ("GET", "/v1/conversations") => [
+            vec![String::new()],
+            each(&USERS, &|it| format!("?in=%40{it}")),
+            each(&CHANNELS, &|it| format!("?in=%23{it}")),
+        ]
+        .concat(),
         ("GET", "/v1/presence") => vec![format!("?users={}", USERS.join(","))],
         ("GET", "/v1/files/{id}/download") => vec!["?ticket=none".to_owned()],
         ("GET", "/v1/search") => [
