@@ -2,8 +2,11 @@
 //!
 //! A step's number identifies it, so any step can be sent again at any time and takes effect once.
 
+use std::ops::Not;
+
 use chat::{
     AccountId, ConversationId, FileId,
+    bots::cards::Card,
     import::{
         AccountEvidence, ArchiveDigest, ConversationKind, Earlier, ImportId, NewAccount,
         NewConversation, NewMessage, Origin, Progress, SourceId, SourcedStep, Step, UPLOAD_MARK,
@@ -16,7 +19,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
 use crate::{
-    Client, ClientError, PAGE_ITEMS_MAX, Page, UploadSource, client::call::IdempotencyKey, decimal,
+    Client, ClientError, PAGE_ITEMS_MAX, Page, UploadSource,
+    client::call::{Body, Call, IdempotencyKey},
+    decimal,
     files::Payload,
 };
 
@@ -162,27 +167,30 @@ impl Client {
     ) -> Result<(), ClientError> {
         let has_origins = steps.iter().any(|(_, origin)| *origin != Origin::default());
         let origins: Vec<_> =
-            steps.iter().filter(|_| has_origins).map(|it| origin_json(&it.1)).collect();
+            steps.iter().filter(|_| has_origins).map(|it| origin_json(&it.1).to_string()).collect();
         let steps = steps.iter().map(|it| step_json(&it.0)).collect::<Result<Vec<_>, _>>()?;
-        let size = |json: &Value| json.to_string().len();
-        let sizes: Vec<_> = steps
-            .iter()
-            .enumerate()
-            .map(|(at, step)| size(step) + origins.get(at).map_or(0, size))
-            .collect();
+        let size =
+            |(at, step): (usize, &String)| step.len() + origins.get(at).map_or(0, String::len);
+        let sizes: Vec<_> = steps.iter().enumerate().map(size).collect();
         let (mut sent, mut count_max, mut timeouts) = (0, IMPORT_STEPS_MAX, 0);
         while sent < steps.len() {
             let count = batch_len(&sizes[sent..], count_max);
-            let mut body = json!({
-                "import": import.0.to_string(),
-                "first": first + sent as u64,
-                "steps": steps[sent..sent + count],
-            });
-            if has_origins {
-                body["origins"] = json!(origins[sent..sent + count]);
-            }
-            let path = vec!["import", "steps"];
-            match self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await {
+            let list =
+                |items: &[String]| items.get(sent..sent + count).unwrap_or_default().join(",");
+            let (number, steps, origins) = (first + sent as u64, list(&steps), list(&origins));
+            let body = format!(
+                r#"{{"import":"{}","first":{number},"steps":[{steps}],"origins":[{origins}]}}"#,
+                import.0
+            );
+            let call = Call {
+                method: Method::POST,
+                path: vec!["import", "steps"],
+                query: Vec::new(),
+                body: Some(Body::EncodedJson(body)),
+                key: IdempotencyKey::Fresh,
+                anonymous: false,
+            };
+            match self.call(&call).await {
                 Ok(_) => (sent, timeouts) = (sent + count, 0),
                 // The node or a proxy limits the size of request bodies.
                 Err(ClientError::Refused { status: 413, .. }) if count > 1 => count_max = count / 2,
@@ -296,8 +304,8 @@ fn origin_json(origin: &Origin) -> Value {
     })
 }
 
-fn step_json(step: &Step) -> Result<Value, ClientError> {
-    Ok(match step {
+fn step_json(step: &Step) -> Result<String, ClientError> {
+    let json = match step {
         Step::Account(NewAccount { name, display_name, merge, suspended, is_bot }) => json!({
             "type": "account",
             "name": name,
@@ -312,7 +320,7 @@ fn step_json(step: &Step) -> Result<Value, ClientError> {
             "conversation": conversation.0.to_string(),
             "accounts": account_ids(accounts),
         }),
-        Step::Message(message) => message_json(message)?,
+        Step::Message(message) => return message_json(message),
         Step::Reactions { conversation, seq, emoji, accounts } => json!({
             "type": "reactions",
             "conversation": conversation.0.to_string(),
@@ -324,7 +332,8 @@ fn step_json(step: &Step) -> Result<Value, ClientError> {
             json!({"type": "unlock", "conversation": conversation.0.to_string()})
         }
         Step::Finish => json!({"type": "finish"}),
-    })
+    };
+    Ok(json.to_string())
 }
 
 fn conversation_json(conversation: &NewConversation) -> Result<Value, ClientError> {
@@ -348,30 +357,46 @@ fn conversation_json(conversation: &NewConversation) -> Result<Value, ClientErro
     }))
 }
 
-fn message_json(message: &NewMessage) -> Result<Value, ClientError> {
-    let mut json = json!({
-        "type": "message",
-        "conversation": message.conversation.0.to_string(),
-        "seq": message.seq,
-        "author": message.author.0.to_string(),
-        "time": rfc3339(message.time_us)?,
-        "text": message.text,
-    });
-    let optional = [
-        ("cards", json!(message.cards)),
-        ("reply_to_seq", json!(message.reply_to)),
-        ("thread_only", json!(message.thread_only)),
-        ("edited", json!(message.edited)),
-        ("pinned", json!(message.pinned)),
-        ("files", message.files.iter().map(|file| file.0.to_string()).collect()),
-    ];
-    // Most messages have none of these, and an import sends millions.
-    for (key, value) in optional {
-        if !(value.is_null() || value == false || value == json!([])) {
-            json[key] = value;
-        }
-    }
-    Ok(json)
+/// A message step. An import sends millions, so it is not built as a [`Value`], and omits its defaults.
+#[derive(Serialize)]
+#[serde(tag = "type", rename = "message")]
+struct MessageStep<'a> {
+    #[serde(serialize_with = "decimal::serialize")]
+    conversation: u64,
+    seq: u64,
+    #[serde(serialize_with = "decimal::serialize")]
+    author: u64,
+    time: String,
+    text: &'a str,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    cards: &'a [Card],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reply_to_seq: Option<u64>,
+    #[serde(skip_serializing_if = "Not::not")]
+    thread_only: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    edited: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pinned: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<String>,
+}
+
+fn message_json(message: &NewMessage) -> Result<String, ClientError> {
+    let step = MessageStep {
+        conversation: message.conversation.0,
+        seq: message.seq,
+        author: message.author.0,
+        time: rfc3339(message.time_us)?,
+        text: &message.text,
+        cards: &message.cards,
+        reply_to_seq: message.reply_to,
+        thread_only: message.thread_only,
+        edited: message.edited,
+        pinned: message.pinned,
+        files: message.files.iter().map(|file| file.0.to_string()).collect(),
+    };
+    Ok(serde_json::to_string(&step).expect("it has no map, and so no invalid key"))
 }
 
 fn account_ids(accounts: &[AccountId]) -> Vec<String> {
@@ -393,6 +418,15 @@ mod tests {
         assert_eq!(batch_len(&[1; IMPORT_STEPS_MAX + 1], IMPORT_STEPS_MAX), IMPORT_STEPS_MAX);
         assert_eq!(batch_len(&[BATCH_BYTES_MAX - 1, 1, 1], IMPORT_STEPS_MAX), 2);
         assert_eq!(batch_len(&[BATCH_BYTES_MAX + 1, 1], IMPORT_STEPS_MAX), 1);
+    }
+
+    #[test]
+    fn a_message_omits_its_defaults() {
+        let message = NewMessage { text: "a\"".into(), edited: true, ..NewMessage::default() };
+        let json: Value = serde_json::from_str(&message_json(&message).unwrap()).unwrap();
+        let expected = json!({"type": "message", "conversation": "0", "seq": 0, "author": "0",
+            "time": "1970-01-01T00:00:00Z", "text": "a\"", "edited": true});
+        assert_eq!(json, expected);
     }
 
     #[test]

@@ -70,6 +70,7 @@ impl Call<'_> {
                 PASSWORD_KEYS.iter().any(|key| body.get(key).is_some())
                     || matches!(self.path[..], ["admin", _, "email"])
             }
+            Some(Body::EncodedJson(_)) => false,
             // The node may wait for a directory that hangs.
             None => self.path == ["admin", "ldap"],
         };
@@ -96,7 +97,12 @@ struct AttemptLimits {
 #[derive(Debug)]
 pub(crate) enum Body {
     Json(Value),
-    Bytes { bytes: Vec<u8>, headers: Vec<(&'static str, String)> },
+    /// JSON that is too large or too frequent to be built as a [`Value`].
+    EncodedJson(String),
+    Bytes {
+        bytes: Vec<u8>,
+        headers: Vec<(&'static str, String)>,
+    },
 }
 
 /// The idempotency key of a request.
@@ -386,6 +392,9 @@ impl Client {
         }
         match &call.body {
             Some(Body::Json(body)) => request.json(body),
+            Some(Body::EncodedJson(body)) => {
+                request.header(header::CONTENT_TYPE, "application/json").body(body.clone())
+            }
             Some(Body::Bytes { bytes, headers }) => {
                 let with = |request: reqwest::RequestBuilder, (name, value): &(&str, String)| {
                     request.header(*name, value)
