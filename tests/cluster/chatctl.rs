@@ -162,7 +162,7 @@ fn avatars_and_emoji(cli: &Profiles<'_>) {
         fs::write(&path, text).unwrap();
         path.to_str().unwrap().to_owned()
     };
-    let (ship, notes) = (file("ship.gif", "GIF89a"), file("notes.txt", "one"));
+    let (ship, notes) = (file("ship.gif", "GIF89a\x01\0\x01\0\0\0\0;"), file("notes.txt", "one"));
     let stdout = cli.stdout("bob", &["account", "picture", &ship]);
     assert_eq!(stdout, "avatar updated\n");
     let seen = &cli.json("carol", &["users", "bob"])[0]["picture"];

@@ -21,7 +21,7 @@ const SETTINGS: &str = "[previews]\nallow = ['localhost']\n[outbound]\nallow = [
 const IMAGE_BYTES_MAX: usize = chat::link_previews::IMAGE_BYTES_MAX as usize;
 
 fn image(bytes: usize) -> Vec<u8> {
-    b"GIF89a IMAGE-MARK".iter().copied().cycle().take(bytes).collect()
+    b"GIF89a\x01\0\x01\0 IMAGE-MARK".iter().copied().cycle().take(bytes).collect()
 }
 
 fn respond(path: &str, port: u16) -> Response {

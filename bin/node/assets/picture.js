@@ -5,6 +5,8 @@ export const PICTURES = new Set(['image/png', 'image/jpeg', 'image/gif', 'image/
 /** Only Safari decodes these. Its thumbnail is what other browsers show. */
 export const APPLE_PICTURES = new Set(['image/heic', 'image/heif']);
 export const PREVIEW_BYTES_MAX = 60 << 10;
+/** Nodes refuse a thumbnail, an avatar or an emoji with a longer side. */
+const SIDE_PX_MAX = 4096;
 /** The longer side of the small one: it is shown at half of that, for screens with fine dots. */
 const PREVIEW_PX = 800;
 /** The best of these that fits is taken. */
@@ -24,7 +26,7 @@ export async function look(blob) {
     return {};
   }
   const { width, height } = bitmap;
-  const preview = blob.size <= PREVIEW_BYTES_MAX && PICTURES.has(blob.type) ? blob : await reduced(bitmap, PREVIEW_PX);
+  const preview = isSmall(blob, bitmap) && PICTURES.has(blob.type) ? blob : await reduced(bitmap, PREVIEW_PX);
   bitmap.close();
   return { width, height, preview };
 }
@@ -38,10 +40,15 @@ export async function look(blob) {
 export async function small(blob, longest, is_square) {
   const bitmap = PICTURES.has(blob.type) ? await createImageBitmap(blob).catch(() => null) : null;
   if (!bitmap) return blob;
-  const is_right = blob.size <= PREVIEW_BYTES_MAX && (!is_square || bitmap.width === bitmap.height);
+  const is_right = isSmall(blob, bitmap) && (!is_square || bitmap.width === bitmap.height);
   const made = is_right ? blob : await reduced(bitmap, longest, is_square);
   bitmap.close();
   return made ?? blob;
+}
+
+/** @param {Blob} blob @param {ImageBitmap} bitmap */
+function isSmall(blob, { width, height }) {
+  return blob.size <= PREVIEW_BYTES_MAX && Math.max(width, height) <= SIDE_PX_MAX;
 }
 
 /** @returns {Promise<Blob | undefined>} */

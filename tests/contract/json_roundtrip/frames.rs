@@ -98,7 +98,7 @@ async fn post_link(owner: &Client, to: &Target, subscriber: &mut Subscriber) {
 /// Uploads a small image and returns its id.
 pub(super) async fn upload_image(cluster: &Cluster, client: &Client) -> u64 {
     let path = cluster.node_dir(1).join("ship.gif");
-    fs::write(&path, "GIF89a").unwrap();
+    fs::write(&path, "GIF89a\x01\0\x01\0\0\0\0;").unwrap();
     let file = fs::File::open(path).unwrap();
     let brought = client.upload(&file, ("ship.gif", "image/gif"), Uuid::now_v7(), |_| ());
     brought.await.unwrap().id

@@ -74,7 +74,7 @@ impl Recorder {
     }
 
     pub(super) fn run_reactions_and_files(&mut self) {
-        fs::write(self.home.path().join("dot.gif"), b"GIF89a").unwrap();
+        fs::write(self.home.path().join("dot.gif"), b"GIF89a\x01\0\x01\0\0\0\0;").unwrap();
         let sent = self.run("alice", "send", &["#general", "plan for @dave", "--file", "dot.gif"]);
         let id = text(&sent["id"]);
         self.run("dave", "inbox", &[]);

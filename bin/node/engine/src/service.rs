@@ -62,7 +62,7 @@ pub use self::{
         channel::{ChangeChannel, Departure, NewChannel},
         claim_links, device_snapshots, email, ephemeral, export,
         file::{Download, FileProgress},
-        hooks, import,
+        hooks, images, import,
         invites::NewInvite,
         link::Link,
         link_previews,

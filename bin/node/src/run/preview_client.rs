@@ -11,9 +11,12 @@ use chat::{
     ImageFormat,
     link_previews::{IMAGE_BYTES_MAX, LinkPreview},
 };
-use engine::service::link_previews::{
-    PreviewClient, PreviewImage,
-    page::{self, Page},
+use engine::service::{
+    images::check_image,
+    link_previews::{
+        PreviewClient, PreviewImage,
+        page::{self, Page},
+    },
 };
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use futures_util::future::BoxFuture;
@@ -133,7 +136,10 @@ fn read(response: &Response<Bytes>) -> Result<Content, Failure> {
     // Servers often give images a generic type.
     match ImageFormat::of_content(&body) {
         Some(_) if body.len() > IMAGE_BYTES_MAX as usize => Err(Failure::ImageTooLarge),
-        Some(format) if is_whole => Ok(Content::Image(format, body)),
+        Some(format) if is_whole => {
+            check_image(&body).map_err(Failure::Image)?;
+            Ok(Content::Image(format, body))
+        }
         Some(_) => Err(Failure::Incomplete),
         None => page::read(&body, text_of(response, &header::CONTENT_TYPE).unwrap_or_default())
             .map(Content::Page)

@@ -21,6 +21,7 @@ pub mod export;
 pub(super) mod file;
 pub(super) mod highlighting;
 pub mod hooks;
+pub mod images;
 pub mod import;
 pub(super) mod invites;
 pub(super) mod link;

@@ -5,12 +5,13 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::{
-    files::upload,
+    files::{png, upload},
+    fresh_key,
     harness::{Node, TestResponse, recv_frame, two_users},
 };
 
 async fn upload_image(node: &Node, token: &str, bytes: usize) -> Value {
-    let file = upload(node, token, "face.png", vec![7; bytes]).await;
+    let file = upload(node, token, "face.png", png(1, &"x".repeat(bytes))).await;
     assert_eq!(file.status, StatusCode::CREATED, "{}", file.json);
     file.json["id"].clone()
 }
@@ -48,7 +49,7 @@ async fn avatar_is_visible_to_all_users() {
         seen.headers()["content-disposition"],
         "inline; filename=\"ann.png\"; filename*=UTF-8''ann.png"
     );
-    assert_eq!(seen.bytes().await.unwrap(), vec![7; 9]);
+    assert_eq!(seen.bytes().await.unwrap(), png(1, &"x".repeat(9)));
 
     let large = upload_image(&node, &ann, CHUNK_BYTES_MAX + 1).await;
     for (token, file, code) in [
@@ -92,4 +93,41 @@ async fn custom_emoji_can_be_added_used_and_removed() {
     let reported = recv_frame(&mut of_bob).await;
     assert_eq!((&reported["name"], reported.get("file")), (&json!("ship"), None));
     assert_eq!(delete(&node, &ann, "/v1/emoji/ship").await.code(), "no_such_emoji");
+}
+
+#[tokio::test]
+async fn an_upload_that_is_no_image_of_bounded_size_is_refused() {
+    let node = Node::start();
+    let (ann, _) = two_users(&node).await;
+    for (content, cause) in [
+        (png(60_000, ""), "60000 by 60000 pixels"),
+        (b"some lines of text".into(), "another format"),
+    ] {
+        let file = upload(&node, &ann, "face.png", content).await.json["id"].clone();
+        for path in ["/v1/me/picture", "/v1/emoji/ship"] {
+            let refused = put(&node, &ann, path, &file).await;
+            assert_eq!(refused.code(), "not_a_picture");
+            assert!(refused.json.to_string().contains(cause), "{}", refused.json);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_remembered_request_is_not_checked_again() {
+    let node = Node::start();
+    let (ann, _) = two_users(&node).await;
+    let image = upload_image(&node, &ann, 9).await;
+    let text =
+        upload(&node, &ann, "face.png", b"some lines of text".into()).await.json["id"].clone();
+    let key = fresh_key();
+    let set = async |file: &Value| {
+        let request = node.request(Method::PUT, "/v1/me/picture").bearer_auth(&ann);
+        TestResponse::of(request.header("Idempotency-Key", &key).json(&json!({"file": file}))).await
+    };
+    assert_eq!(
+        (set(&image).await.status, set(&image).await.status),
+        (StatusCode::OK, StatusCode::OK)
+    );
+    // The fold decides about a known key, whatever the file is.
+    assert_ne!(set(&text).await.json["error"]["code"], "not_a_picture");
 }

@@ -113,8 +113,10 @@ impl Fixture {
         let file = TestResponse::of(file.body("hello")).await;
         assert_eq!(file.json["id"], "6");
         let preview = node.request(Method::PUT, "/v1/files/6/preview").bearer_auth(&token);
-        let preview =
-            TestResponse::of(preview.header("content-type", "image/png").body("hello")).await;
+        let preview = TestResponse::of(
+            preview.header("content-type", "image/png").body(super::files::png(1, "")),
+        )
+        .await;
         assert_eq!(preview.status, StatusCode::NO_CONTENT);
         Self { node, token, document: openapi::document() }
     }
@@ -143,7 +145,7 @@ impl Fixture {
             (_, Some(schema)) => request.json(&body_of(schema)),
             ("patch /v1/files/{id}", None) => request.header("Upload-Offset", 5),
             ("put /v1/files/{id}/preview", None) => {
-                request.header("Content-Type", "image/png").body("hello")
+                request.header("Content-Type", "image/png").body(super::files::png(1, ""))
             }
             (_, None) => request,
         }

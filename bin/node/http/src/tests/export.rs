@@ -21,7 +21,7 @@ use tokio::{runtime::Handle, task::block_in_place, time::Instant};
 use zip::ZipArchive;
 
 use super::{
-    files::upload,
+    files::{png, upload},
     fresh_key,
     harness::{Node, OWNER_TOKEN, PASSWORD},
 };
@@ -259,7 +259,7 @@ async fn threads_reactions_pins_and_edits_have_slack_fields() {
     team.act(ann, &format!("PUT /v1/messages/{reply}/pin")).await;
     team.act(ann, &format!("DELETE /v1/messages/{root}")).await;
     node.write(cat, "DELETE /v1/me", json!({"password": PASSWORD, "erase_messages": false})).await;
-    let avatar = upload(node, bob, "me.png", vec![1]).await.json["id"].clone();
+    let avatar = upload(node, bob, "me.png", png(1, "")).await.json["id"].clone();
     node.write(bob, "PUT /v1/me/picture", json!({"file": avatar})).await;
     let about = json!({"job_title": "Designer", "time_zone": "Europe/Oslo"});
     node.write(bob, "PATCH /v1/me", about).await;
@@ -294,7 +294,7 @@ async fn threads_reactions_pins_and_edits_have_slack_fields() {
     }
     assert_eq!(
         own.0[own.items("users.json")[1]["profile"]["image_original"].as_str().unwrap()],
-        [1]
+        png(1, "")
     );
 }
 

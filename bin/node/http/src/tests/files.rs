@@ -30,6 +30,12 @@ pub(super) async fn upload(node: &Node, token: &str, name: &str, body: Vec<u8>) 
     TestResponse::of(request.header("Upload-Metadata", about).body(body)).await
 }
 
+/// The header of a PNG image of this width and height, followed by `rest`.
+pub(super) fn png(side: u32, rest: &str) -> Vec<u8> {
+    let side = side.to_be_bytes();
+    [&b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"[..], &side, &side, rest.as_bytes()].concat()
+}
+
 async fn send(node: &Node, token: &str, text: &str, files: &[&Value]) -> TestResponse {
     node.post("/v1/messages", token, json!({"to": "#general", "text": text, "files": files})).await
 }
@@ -206,12 +212,14 @@ async fn only_images_are_inline_and_thumbnails_are_limited() {
     };
     assert_eq!(put("image/svg+xml", bytes(9)).await.code(), "file_invalid");
     assert_eq!(put("image/webp", bytes(CHUNK_BYTES_MAX + 1)).await.code(), "too_large");
-    assert_eq!(put("image/webp", bytes(9)).await.status, StatusCode::NO_CONTENT);
+    assert_eq!(put("image/webp", bytes(9)).await.code(), "not_a_picture");
+    assert_eq!(put("image/png", png(60_000, "")).await.code(), "not_a_picture");
+    assert_eq!(put("image/webp", png(1, "")).await.status, StatusCode::NO_CONTENT);
     let message = send(&node, &ann, "look", &[&file.json["id"]]).await;
     assert_eq!(message.json["files"][0]["preview"], path);
     let small = get(&node, &bob, &path).send().await.unwrap();
     assert_eq!(small.headers()["content-type"], "image/webp");
-    assert_eq!(small.bytes().await.unwrap(), bytes(9));
+    assert_eq!(small.bytes().await.unwrap(), png(1, ""));
 }
 
 #[tokio::test]

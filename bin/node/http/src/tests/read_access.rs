@@ -16,7 +16,7 @@ use tokio::{
 use super::{
     super::{api, openapi},
     export,
-    files::upload,
+    files::{png, upload},
     fresh_key,
     harness::{self, Node, OWNER_TOKEN, PASSWORD, TestResponse},
 };
@@ -273,13 +273,13 @@ impl Team {
             write(&ann, &format!("POST /v1/channels/{CHANNEL}/invites"), json!({"user": user}))
                 .await;
         }
-        let avatar = id(upload(&node, &cat, "me.png", AVATAR.into()).await.json);
+        let avatar = id(upload(&node, &cat, "me.png", png(1, AVATAR)).await.json);
         write(&cat, "PUT /v1/me/picture", json!({"file": avatar})).await;
         write(&cat, "PATCH /v1/me", json!({"display_name": DISPLAY_NAME})).await;
         let file = id(upload(&node, &cat, FILE_NAME, FILE_BYTES.into()).await.json);
         let thumbnail = node.request(Method::PUT, &format!("/v1/files/{file}/preview"));
         TestResponse::of(
-            thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(THUMBNAIL),
+            thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(png(1, THUMBNAIL)),
         )
         .await;
         let message =

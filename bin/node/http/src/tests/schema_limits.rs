@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     super::openapi,
-    files::upload,
+    files::{png, upload},
     harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse},
 };
 
@@ -241,10 +241,15 @@ async fn parameters_and_thumbnails_are_accepted_up_to_their_documented_limits() 
     })
     .await;
     let thumbnail = &probe.operation("put /v1/files/{id}/preview")["requestBody"]["content"];
-    check("thumbnail", probe.resolve(&thumbnail["image/*"]["schema"]), async |size| {
+    let mut thumbnail = probe.resolve(&thumbnail["image/*"]["schema"]).clone();
+    // The shortest image depends on the format.
+    thumbnail["minLength"] = png(1, "").len().into();
+    check("thumbnail", &thumbnail, async |size| {
+        let mut image = png(1, "");
+        image.resize(usize::try_from(size).unwrap(), 0);
         let file = upload(&probe.node, &probe.token, "a.png", Vec::new()).await;
         let request = probe.request(&format!("put {}/preview", file.header("location")));
-        request.header("Content-Type", "image/png").body(letters(size))
+        request.header("Content-Type", "image/png").body(image)
     })
     .await;
 }

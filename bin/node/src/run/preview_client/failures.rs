@@ -9,6 +9,7 @@ use std::{
 };
 
 use chat::link_previews::IMAGE_BYTES_MAX;
+use engine::service::images::ImageError;
 use http::StatusCode;
 use outbound::Refusal;
 
@@ -38,6 +39,8 @@ pub(super) enum Failure {
     Incomplete,
     #[error("the image is larger than {} KB", IMAGE_BYTES_MAX >> 10)]
     ImageTooLarge,
+    #[error(transparent)]
+    Image(ImageError),
     #[error("the response is neither a page with a title nor a supported image")]
     NoContent,
 }

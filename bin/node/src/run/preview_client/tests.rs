@@ -16,7 +16,7 @@ use super::*;
 
 const HTML: &str = "200 OK\r\ncontent-type: text/html";
 const HEAD: &[u8] = b"<head><title>Real</title></head>";
-const PNG: &[u8] = b"\x89PNG\r\n\x1a\n and pixels";
+const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01 and pixels";
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());

@@ -15,6 +15,9 @@ impl RequestContext {
         request: RequestId,
         file: Option<FileId>,
     ) -> Result<Account, ServiceError> {
+        if let Some(file) = file {
+            self.check_uploaded_image(caller, request, file).await?;
+        }
         self.execute(caller, request, Action::Image(ImageAction::SetAvatar { file })).await?;
         self.me(caller)
     }

@@ -24,6 +24,7 @@ impl RequestContext {
         file: FileId,
     ) -> Result<EmojiView, ServiceError> {
         let name = validate_new_name(strip_colons(name))?;
+        self.check_uploaded_image(caller, request, file).await?;
         let action = ImageAction::SetEmoji { name: name.clone(), file };
         self.execute(caller, request, Action::Image(action)).await?;
         let added = self.read_state(|state| state.emoji_named(caller.account, &name));

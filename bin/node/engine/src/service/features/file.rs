@@ -9,7 +9,7 @@ use chat::{
     limits::{self, CHUNK_BYTES_MAX},
 };
 
-use super::upload::file_chunk;
+use super::{images::check_image, upload::file_chunk};
 use crate::{
     service::{
         Caller, RequestContext, ServiceError,
@@ -197,7 +197,7 @@ impl RequestContext {
     /// Adds a thumbnail to a file that is not attached to a message yet. Only the first is kept.
     ///
     /// # Errors
-    /// The caller has no such file, or the thumbnail is too large.
+    /// The caller has no such file, or the thumbnail is not a small image.
     pub async fn add_thumbnail(
         &self,
         caller: Caller,
@@ -207,6 +207,10 @@ impl RequestContext {
     ) -> Result<(), ServiceError> {
         if !(1..=CHUNK_BYTES_MAX).contains(&bytes.len()) {
             return Err(Rejection::FileInvalid.into());
+        }
+        // The fold ignores a second thumbnail, so this accepts the retry of one that an older node has stored.
+        if self.file(caller, file).ok().and_then(|it| it.about.preview).is_none() {
+            check_image(bytes)?;
         }
         let chunk = file_chunk(caller, file, ChunkPosition::Preview(format), bytes);
         let command = Command::new(self.service.request_id()?, Body::FileChunk(chunk));
