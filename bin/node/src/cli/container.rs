@@ -14,7 +14,7 @@ mod single;
 mod tests;
 
 use std::{
-    fs::{self, File},
+    fs::File,
     path::{Path, PathBuf},
 };
 

@@ -1,6 +1,6 @@
 //! Tests for preparing a volume, and for the flags of `--for`.
 
-use std::assert_matches;
+use std::{assert_matches, fs};
 
 use election::NodeId;
 use engine::{clock::host_us, genesis::Genesis};
