@@ -28,7 +28,7 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
     lines::read(source, |line, path, number| {
         skipped.move_to(path, number);
         builder.add(line, skipped);
-        Ok(())
+        builder.check_limits(path)
     })?;
     skipped.move_to("", 0);
     skipped.add("unsafe_path", source.refused());

@@ -11,7 +11,11 @@ use super::{
     record::{self, Channel, DirectChannel, Line, Post},
     text,
 };
-use crate::model::{ClosedTeam, Conversation, Directory, Guest, Skipped, User};
+use crate::{
+    error::ImportError,
+    model::{ClosedTeam, Conversation, Directory, Guest, Skipped, User},
+    slack::{CONVERSATIONS_MAX, USERS_MAX},
+};
 
 /// Maximum number of bots that are created for the names of webhooks. Posts under further names are attributed to the
 /// webhook's creator.
@@ -91,6 +95,22 @@ impl Builder {
             _ => return skipped.add("unknown_record", 1),
         };
         skipped.add_costing("invalid_record", added.is_none().into(), lost_posts);
+    }
+
+    /// Applies the same limits as for a Slack export.
+    pub(super) fn check_limits(&self, path: &str) -> Result<(), ImportError> {
+        let counts = [
+            ("users", self.users.len(), USERS_MAX),
+            ("teams", self.teams.len(), CONVERSATIONS_MAX),
+            ("conversations", self.channels.len() + self.direct.len(), CONVERSATIONS_MAX),
+        ];
+        counts.into_iter().try_for_each(|(what, count, limit)| {
+            (count <= limit).ok_or_else(|| ImportError::TooMany {
+                path: path.to_owned(),
+                what,
+                limit,
+            })
+        })
     }
 
     fn add_team(&mut self, team: &record::Team) {

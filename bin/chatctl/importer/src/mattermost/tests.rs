@@ -390,6 +390,13 @@ fn a_line_with_too_many_objects_is_refused() {
     }
 }
 
+#[test]
+fn users_are_limited() {
+    let members = Vec::from_iter((0..=crate::slack::USERS_MAX).map(|it| it.to_string()));
+    let export = jsonl(&[line("direct_channel", json!({"members": members}))]);
+    assert!(error(&[("import.jsonl", &export)]).contains("limit of 200000 users"));
+}
+
 #[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
