@@ -186,7 +186,10 @@ impl RequestContext {
         steps: Vec<SourcedStep>,
     ) -> Result<(), ServiceError> {
         check_steps(first, &steps)?;
-        self.require_importer(caller).await?;
+        // A barrier for each request would double an import's round trips. The fold checks every step again.
+        if !self.expects_step(caller, import, first) {
+            self.require_importer(caller).await?;
+        }
         let _permit = self.service.shared.import_batches.take().ok_or_else(|| {
             ServiceError::unavailable("busy", "this node is applying other steps of the import")
         })?;
@@ -212,6 +215,15 @@ impl RequestContext {
             commands.push(Command::new(self.service.request_id()?, body));
         }
         self.submit_steps(next, &commands).await
+    }
+
+    /// Whether this node's state, which may be stale, allows the caller to continue the import with this step.
+    fn expects_step(&self, caller: Caller, import: ImportId, number: u64) -> bool {
+        caller.require_session().is_ok()
+            && self.read_untracked(|state| {
+                caller.check_role(state, self.service.clock_us(), chat::Role::Owner).is_ok()
+                    && next_step(state, caller, import) == Ok(Some(number))
+            })
     }
 
     /// Proposes the steps in a pipeline. `first` is the number of the first one.
