@@ -15,6 +15,7 @@ mod levels;
 mod links;
 mod stray_files;
 mod tiers;
+mod timed_operations;
 
 const SOURCE_DIRECTORIES: [&str; 7] =
     ["wal", "election", "replication", "chat", "bin", "benches", "tests"];

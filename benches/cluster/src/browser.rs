@@ -9,7 +9,11 @@ use benches::{Threshold, is_full_run, percentile, report_line, report_target};
 use harness::{browser::run_scenario, cluster::Cluster};
 use serde_json::{Value, json};
 
-use crate::kit::build::Build;
+use crate::kit::{
+    build::Build,
+    wide_team::{Size, Team, TeamArgs},
+    zipf_text,
+};
 
 const NODES: usize = 3;
 const MESSAGES: usize = 200;
@@ -36,8 +40,18 @@ const LARGE_TEAM: [(&str, &str, f64); 7] = [
     ("snapshot", "time to the first message from a snapshot, relative to without", 0.33),
 ];
 
+/// The results of the `wide_team` scenario.
+const WIDE_TEAM: [(&str, &str); 5] = [
+    ("page", "opening the page"),
+    ("channel", "opening a large channel"),
+    ("thread", "opening a long thread"),
+    ("members", "opening the member list"),
+    ("search", "a search"),
+];
+
 #[tokio::main]
-pub(crate) async fn run(build: &Build) -> Result<()> {
+pub(crate) async fn run(build: &Build, args: &TeamArgs) -> Result<()> {
+    wide_team(build, args).await?;
     let (messages, warm_up) = if is_full_run() { (MESSAGES, WARM_UP) } else { (3, 0) };
     let mut cluster = Cluster::start(build.programs, NODES).await;
     let settings = json!({"messages": messages, "warmUp": warm_up});
@@ -80,6 +94,33 @@ async fn large_team(build: &Build) -> Result<()> {
     for (key, what, target) in LARGE_TEAM {
         let value = found[key].as_f64().context("every figure was measured")?;
         report_target(what, value, Threshold::AtMost(target), "");
+    }
+    Ok(())
+}
+
+/// The growth of the page's response times from the usual to the tenfold team of `wide`.
+async fn wide_team(build: &Build, args: &TeamArgs) -> Result<()> {
+    let measure = async |size| -> Result<Value> {
+        let mut team = Box::pin(Team::start(build, size, args)).await?;
+        let settings = json!({
+            "thread": team.facts["thread"],
+            "word": zipf_text::word(1),
+            "tries": if is_full_run() { 5 } else { 1 },
+            "secondsMax": 600,
+        });
+        Ok(run_scenario(&mut team.cluster, "wide_team", settings).await)
+    };
+    let (usual, tenfold) = (measure(Size::Usual).await?, measure(Size::Tenfold).await?);
+    for (key, what) in WIDE_TEAM {
+        let times = usual[key].as_f64().zip(tenfold[key].as_f64());
+        let (usual, tenfold) = times.context("every response time was measured")?;
+        let more = format!("{usual:.0} and {tenfold:.0} ms, each the best of five");
+        report_target(
+            &format!("{what}, tenfold relative to usual"),
+            tenfold / usual,
+            Threshold::AtMost(2.0),
+            &more,
+        );
     }
     Ok(())
 }

@@ -11,4 +11,5 @@ pub(crate) mod server;
 pub(crate) mod socket_baseline;
 pub(crate) mod synthetic_chat;
 pub(crate) mod synthetic_log;
+pub(crate) mod wide_team;
 pub(crate) mod zipf_text;

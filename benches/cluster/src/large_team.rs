@@ -1,22 +1,16 @@
 //! Memory and restart time of a node with years of threads, mentions and reactions.
 
-use std::{
-    collections::BTreeSet,
-    ffi::OsString,
-    fs,
-    path::{Path, PathBuf},
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf};
 
-use anyhow::{Result, ensure};
-use benches::{Threshold::AtMost, is_full_run, memory_bytes, report_target};
-use harness::{
-    cluster::{Cluster, PASSWORD},
-    operator_cli::send,
-    workload::set_up_channel,
-};
+use anyhow::Result;
+use benches::{Threshold::AtMost, is_full_run, report_target};
+use harness::{cluster::Cluster, workload::set_up_channel};
 
-use crate::kit::{build::Build, large_node, synthetic_log};
+use crate::kit::{
+    build::Build,
+    large_node::{self, checkpoints, memory, replace_checkpoints},
+    synthetic_log,
+};
 
 const BYTES_PER_MESSAGE: f64 = 35.0;
 
@@ -61,30 +55,4 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
         report_target(&name, bytes / messages as f64, AtMost(copies * BYTES_PER_MESSAGE), &more);
     }
     Ok(())
-}
-
-/// Deletes a message, whose erasure needs new checkpoints. Returns the peak of the node's memory until they are checked.
-async fn replace_checkpoints(cluster: &Cluster) -> Result<f64> {
-    let (owner, data) = (cluster.client(&[1]), large_node::data_dir(cluster));
-    owner.login("owner", PASSWORD).await?;
-    let (started, mut peak, mut old) = (Instant::now(), 0.0, BTreeSet::new());
-    while old.is_empty() || !checkpoints(&data)?.is_disjoint(&old) {
-        if old.is_empty() && !checkpoints(&data)?.is_empty() {
-            old = checkpoints(&data)?;
-            owner.delete(send(&owner, "erased").await.id).await?;
-        }
-        ensure!(started.elapsed() < large_node::TIMEOUT, "the checkpoints stay");
-        peak = memory(cluster)?.max(peak);
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    Ok(peak)
-}
-
-fn memory(cluster: &Cluster) -> Result<f64> {
-    memory_bytes(&cluster.pid(1).to_string(), "RssAnon")
-}
-
-fn checkpoints(dir: &Path) -> Result<BTreeSet<OsString>> {
-    let names = fs::read_dir(dir)?.flatten().map(|entry| entry.file_name());
-    Ok(names.filter(|name| name.to_string_lossy().starts_with("checkpoint-")).collect())
 }

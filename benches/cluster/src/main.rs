@@ -20,6 +20,7 @@ mod search;
 mod storage;
 mod survivors;
 mod wan;
+mod wide;
 
 use std::{collections::BTreeMap, num::NonZero, path::PathBuf};
 
@@ -27,7 +28,7 @@ use anyhow::{Result, bail};
 use benches::{median, report_line, set_full_run, take_figures};
 use clap::{Parser, Subcommand};
 
-use self::kit::{build::Build, parts::Parts};
+use self::kit::{build::Build, parts::Parts, wide_team::TeamArgs};
 
 /// The node's allocator. `chat_fold` depends on it, and it leaves the nodes more of the shared CPUs.
 #[global_allocator]
@@ -69,7 +70,7 @@ enum Command {
 #[command(rename_all = "snake_case")]
 enum Benchmark {
     /// Delivery from browser to browser, and response times of the web client
-    Browser,
+    Browser(TeamArgs),
     /// A company of 10,000 browsers
     Company(company::Args),
     /// Throughput and latency of sends
@@ -106,12 +107,14 @@ enum Benchmark {
     Survivors(Parts<survivors::Part>),
     /// Uploads, catching up and failover over slow links
     Wan(wan::Args),
+    /// Every route, method, tool and main command, in a usual and a tenfold team
+    Wide(wide::Args),
 }
 
 impl Benchmark {
     fn run(&self, build: &Build) -> Result<()> {
         match self {
-            Self::Browser => browser::run(build),
+            Self::Browser(args) => browser::run(build, args),
             Self::Company(args) => company::run(build, args),
             Self::EndToEnd(args) => end_to_end::run(build, args),
             Self::Erasure => erasure::run(build),
@@ -130,6 +133,7 @@ impl Benchmark {
             Self::Storage(args) => storage::run(build, args),
             Self::Survivors(args) => survivors::run(build, args),
             Self::Wan(args) => wan::run(build, args),
+            Self::Wide(args) => wide::run(build, args),
         }
     }
 }

@@ -6,14 +6,16 @@ mod team;
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
 };
 
 use anyhow::Result;
-use benches::{files_bytes, is_full_run, memory_bytes};
+use benches::is_full_run;
 use harness::cluster::Cluster;
 
-use crate::kit::{build::Build, large_node};
+use crate::kit::{
+    build::Build,
+    large_node::{self, index_dir, settled},
+};
 
 /// A leader's checkpoint spacing.
 const SPACING_BYTES: u64 = 64 << 20;
@@ -52,10 +54,6 @@ enum Index {
     Rebuild,
 }
 
-fn index_dir(cluster: &Cluster) -> PathBuf {
-    large_node::data_dir(cluster).join("search")
-}
-
 /// Deletes the index of a stopped node.
 fn reset_index(directory: &Path, index: Index) -> Result<()> {
     if directory.is_dir() { fs::remove_dir_all(directory) } else { fs::remove_file(directory) }?;
@@ -69,19 +67,4 @@ async fn restart(cluster: &mut Cluster, index: Index) -> Result<()> {
     large_node::stop(cluster).await?;
     reset_index(&index_dir(cluster), index)?;
     large_node::start(cluster).await.map(drop)
-}
-
-/// Waits until the index stops changing. Returns the time of its last change, and the node's peak memory use.
-async fn settled(cluster: &Cluster) -> Result<(Instant, f64)> {
-    let (mut bytes, mut changed, mut most) = (0, Instant::now(), 0.0_f64);
-    while changed.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
-        most = most.max(memory_bytes(&cluster.pid(1).to_string(), "RssAnon")?);
-        // The directory is missing, or a file disappears while it is listed.
-        let now = files_bytes(&index_dir(cluster), &[""]).unwrap_or(0);
-        if now != bytes {
-            (bytes, changed) = (now, Instant::now());
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    Ok((changed, most))
 }

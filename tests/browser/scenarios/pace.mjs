@@ -76,7 +76,7 @@ export async function begins(ann, room = "room-01") {
 }
 
 /** When something that fits is on the screen, since the page began. */
-function painted(selector) {
+export function painted(selector) {
   return new Promise((done) => {
     const look = () => {
       if (document.querySelector(selector)) requestAnimationFrame(() => setTimeout(() => done(performance.now())));

@@ -1,14 +1,19 @@
 //! A single node with a large generated log, which `--keep DIR` keeps for later runs.
 
 use std::{
+    collections::BTreeSet,
+    ffi::OsString,
     fs,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
-use benches::{files_bytes, is_full_run, report_line};
-use harness::cluster::{Cluster, Programs};
+use benches::{files_bytes, is_full_run, memory_bytes, report_line};
+use harness::{
+    cluster::{Cluster, PASSWORD, Programs},
+    operator_cli::send,
+};
 
 /// The timeout for reading and compacting a generated log.
 pub(crate) const TIMEOUT: Duration = Duration::from_hours(3);
@@ -90,4 +95,52 @@ pub(crate) async fn start_and_compact(cluster: &mut Cluster) -> Result<()> {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     Ok(())
+}
+
+/// Deletes a message, whose erasure needs new checkpoints. Returns the peak of the node's memory until they are checked.
+pub(crate) async fn replace_checkpoints(cluster: &Cluster) -> Result<f64> {
+    let (owner, data) = (cluster.client(&[1]), data_dir(cluster));
+    owner.login("owner", PASSWORD).await?;
+    let (started, mut peak, mut old) = (Instant::now(), 0.0, BTreeSet::new());
+    while old.is_empty() || !checkpoints(&data)?.is_disjoint(&old) {
+        if old.is_empty() && !checkpoints(&data)?.is_empty() {
+            old = checkpoints(&data)?;
+            owner.delete(send(&owner, "erased").await.id).await?;
+        }
+        ensure!(started.elapsed() < TIMEOUT, "the checkpoints stay");
+        peak = memory(cluster)?.max(peak);
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    Ok(peak)
+}
+
+/// Returns the anonymous memory of the node.
+pub(crate) fn memory(cluster: &Cluster) -> Result<f64> {
+    memory_bytes(&cluster.pid(1).to_string(), "RssAnon")
+}
+
+/// Returns the names of the checkpoints in a data directory.
+pub(crate) fn checkpoints(dir: &Path) -> Result<BTreeSet<OsString>> {
+    let names = fs::read_dir(dir)?.flatten().map(|entry| entry.file_name());
+    Ok(names.filter(|name| name.to_string_lossy().starts_with("checkpoint-")).collect())
+}
+
+/// Returns the directory of the search index.
+pub(crate) fn index_dir(cluster: &Cluster) -> PathBuf {
+    data_dir(cluster).join("search")
+}
+
+/// Waits until the search index stops changing. Returns the time of its last change, and the node's peak memory use.
+pub(crate) async fn settled(cluster: &Cluster) -> Result<(Instant, f64)> {
+    let (mut bytes, mut changed, mut most) = (0, Instant::now(), 0.0_f64);
+    while changed.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
+        most = most.max(memory(cluster)?);
+        // The directory is missing, or a file disappears while it is listed.
+        let now = files_bytes(&index_dir(cluster), &[""]).unwrap_or(0);
+        if now != bytes {
+            (bytes, changed) = (now, Instant::now());
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    Ok((changed, most))
 }

@@ -1,12 +1,17 @@
 //! A benchmark's open file limit, and the CPU time of processes.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
+use nix::{
+    sys::{
+        resource::{UsageWho, getrusage},
+        time::TimeValLike as _,
+    },
+    time::clock_getcpuclockid,
+    unistd::Pid,
+};
 use rustix::process::{Resource, getrlimit, setrlimit};
-
-/// The length of a clock tick in `/proc/PID/stat`.
-const CPU_TICK: Duration = Duration::from_millis(10);
 
 /// Raises the soft limit on open files to `needed`, up to the hard limit. Returns the part of `needed` that is allowed.
 ///
@@ -23,14 +28,21 @@ pub(crate) fn allow_files(needed: u64) -> Result<u64> {
     Ok(allowed)
 }
 
-/// Returns the user and system time that a process has used. A process that has exited keeps it until it is reaped.
+/// Returns the CPU time that a process has used, in nanosecond resolution and including threads that have ended. A
+/// process that has exited keeps it until it is reaped.
 ///
 /// # Errors
 /// The process does not exist.
 pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let (_, fields) = stat.rsplit_once(") ").context("a process has a name")?;
-    // User and system time are fields 14 and 15 of the whole line.
-    let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<u32>);
-    Ok(CPU_TICK * ticks.sum::<Result<u32, _>>()?)
+    Ok(clock_getcpuclockid(Pid::from_raw(pid.try_into()?))?.now()?.into())
+}
+
+/// Returns the CPU time of all child processes that have been reaped.
+///
+/// # Errors
+/// The system does not report it.
+pub(crate) fn children_cpu_time() -> Result<Duration> {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    let micros = (usage.user_time() + usage.system_time()).num_microseconds();
+    Ok(Duration::from_micros(micros.try_into()?))
 }

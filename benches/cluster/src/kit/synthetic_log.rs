@@ -95,11 +95,11 @@ pub(crate) fn write_channel(
 }
 
 /// Appends entries to a stopped node's log, in batches.
-struct Appender {
+pub(crate) struct Appender {
     log: Log,
     term: u64,
     /// The index of the last entry.
-    index: u64,
+    pub(crate) index: u64,
     spacing: u64,
     /// Bytes since the last checkpoint entry.
     since: u64,
@@ -108,7 +108,7 @@ struct Appender {
 }
 
 impl Appender {
-    fn open(dir: &Path, spacing: u64) -> Result<Self> {
+    pub(crate) fn open(dir: &Path, spacing: u64) -> Result<Self> {
         let io: Arc<dyn Io> = Arc::new(RealIo::new(dir)?);
         let (log, recovery) = Log::open(io, Options::default())?;
         let (index, term) = recovery.last;
@@ -116,7 +116,7 @@ impl Appender {
     }
 
     /// Appends a checkpoint entry if one is due, and returns whether it was.
-    fn checkpoint_if_due(&mut self) -> Result<bool> {
+    pub(crate) fn checkpoint_if_due(&mut self) -> Result<bool> {
         if self.since < self.spacing {
             return Ok(false);
         }
@@ -125,7 +125,7 @@ impl Appender {
         Ok(true)
     }
 
-    fn command(&mut self, stamp_us: u64, command: &Command) -> Result<()> {
+    pub(crate) fn command(&mut self, stamp_us: u64, command: &Command) -> Result<()> {
         let payload = [&stamp_us.to_le_bytes()[..], &command.encode()].concat();
         self.since += (payload.len() as u64).max(ENTRY_BYTES_MIN);
         self.push(EntryKind::Command, payload.into())
@@ -149,7 +149,7 @@ impl Appender {
     }
 
     /// Closes the log and returns its last index.
-    fn close(mut self) -> Result<u64> {
+    pub(crate) fn close(mut self) -> Result<u64> {
         if !self.batch.is_empty() {
             self.flush()?;
         }
