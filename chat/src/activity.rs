@@ -118,7 +118,7 @@ impl State {
         if index == 0 {
             0
         } else {
-            posts.first_after(index).map_or(posts.last_seq(), |it| it.seq - 1)
+            posts.first_after(index).map_or_else(|| posts.last_seq(), |it| it.seq - 1)
         }
     }
 

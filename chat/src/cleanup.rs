@@ -139,8 +139,8 @@ impl State {
     ) {
         let posts = &self.conversation_known(id).posts;
         let last = posts.erased.upto(author);
-        let skipped = posts.skip_block_without(author, after);
-        let mut upto = skipped.unwrap_or((after + 1).next_multiple_of(CHUNK_MESSAGES)).min(last);
+        let chunk_end = (after + 1).next_multiple_of(CHUNK_MESSAGES);
+        let mut upto = posts.skip_block_without(author, after).unwrap_or(chunk_end).min(last);
         budget.spend(1);
         for post in posts.stored_by(author, after, upto).collect::<Vec<_>>() {
             self.remove_erased(entry, id, post, budget);

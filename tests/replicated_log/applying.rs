@@ -107,7 +107,7 @@ async fn slow_commands_and_clones_leave_the_consensus_thread() {
     };
     for _ in 0..10 {
         fast_path().await;
-        log.propose("?", Pace::Now).await.unwrap();
+        log.propose("?".into(), Pace::Now).await.unwrap();
     }
     assert_eq!(count("announced"), 0);
     log.checkpoint().await;
