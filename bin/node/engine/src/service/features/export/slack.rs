@@ -186,7 +186,7 @@ pub(super) fn message<'a>(
         channel: &|name| channels.channel(name).map(|(id, name)| (id, name.to_owned())),
     };
     Message {
-        text: chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)).into(),
+        text: chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)),
         holdfast: Some(Original { text, cards }),
         // The state does not keep the time of an edit.
         edited: edited.then(|| Stamp { user, ts: ts(time_us) }),
