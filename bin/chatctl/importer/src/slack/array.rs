@@ -162,9 +162,7 @@ impl<R: Read> Window<'_, R> {
 
     /// The line of the first byte that is not parsed yet.
     fn line(&self) -> usize {
-        self.lines
-            + self.bytes[self.counted..self.at].iter().filter(|byte| **byte == b'\n').count()
-            + 1
+        self.lines + memchr::memchr_iter(b'\n', &self.bytes[self.counted..self.at]).count() + 1
     }
 
     /// Describes a syntax error at this line of the unparsed bytes.
