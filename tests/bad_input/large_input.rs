@@ -63,7 +63,7 @@ fn chatctl_refuses_records_that_are_large_once_they_are_parsed() {
     for (path, json) in [
         ("users.json", r#"[{"id":"U1","name":"ann"}]"#),
         ("channels.json", r#"[{"id":"C1","name":"general"}]"#),
-        ("general/2020-01-01.json", &format!("[{record},{record},{record}]")),
+        ("general/2020-01-01.json", format!("[{record},{record},{record}]").as_str()),
     ] {
         fs::write(dir.join("slack").join(path), json).unwrap();
     }
