@@ -75,7 +75,7 @@ async fn measure_team(
             "{size:?} team, seed {}: {step} after {:.0?}",
             args.team.seed,
             started.elapsed()
-        ))
+        ));
     };
     let mut team = Team::start(build, size, &args.team).await?;
     progress("started");
