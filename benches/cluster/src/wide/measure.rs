@@ -96,7 +96,9 @@ pub(super) async fn measure(
     let baseline = Baseline::measure(runner, api.as_ref()).await?;
     let mut term = runner.follow_leader().await?;
     for block in blocks {
-        let rows = measure_block(runner, block, api.as_ref(), baseline).await?;
+        // A start waits until the node is idle, which it never is beside a sender.
+        let sender = api.as_ref().filter(|_| block.rows.iter().all(|row| row.verb != "start"));
+        let rows = measure_block(runner, block, sender, baseline).await?;
         if matches!(block.section, Section::ThreeNodes | Section::ThreeNodesOnce) {
             let elections = runner.follow_leader().await? - term;
             if block.rows.iter().all(|row| row.class != Class::Outage) {
