@@ -150,6 +150,8 @@ pub(crate) struct Accounts {
     owners: u64,
     /// Guests that are not deleted. Reads check this small set, so a team without guests pays almost nothing.
     guests: Map<AccountId, ()>,
+    /// The role and the suspension of the few accounts that are not plain members. Filtered lists look up thousands.
+    statuses: Map<AccountId, (Role, bool)>,
 }
 
 impl Accounts {
@@ -239,7 +241,20 @@ impl Accounts {
                 self.guests.remove(&id);
             }
             self.owners = self.owners + u64::from(after) - u64::from(before);
+            self.index_status(id);
         }
+    }
+
+    /// The role of an account that exists, and whether it is suspended.
+    pub(crate) fn status(&self, id: AccountId) -> (Role, bool) {
+        self.statuses.get(&id).copied().unwrap_or((Role::Member, false))
+    }
+
+    fn index_status(&mut self, id: AccountId) {
+        match self.get(id).map(|it| (it.role, it.suspended)) {
+            Some((Role::Member, false)) | None => self.statuses.remove(&id),
+            Some(status) => self.statuses.insert(id, status),
+        };
     }
 
     /// Clears everything but the username, role and requests. Returns the account as it was.
@@ -256,7 +271,9 @@ impl Accounts {
             is_bot: account.is_bot,
             ..Account::new(&account.name, account.role, "", account.ordinal)
         };
-        Some(core::mem::replace(account, left))
+        let before = core::mem::replace(account, left);
+        self.index_status(id);
+        Some(before)
     }
 
     /// Ends every session of every account.
@@ -286,6 +303,7 @@ impl Accounts {
         assert!(same_name.is_none(), "usernames are unique");
         let same_id = self.by_id.insert(id, Arc::new(account));
         assert!(same_id.is_none(), "an entry creates at most one account");
+        self.index_status(id);
     }
 }
 

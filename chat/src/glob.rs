@@ -59,6 +59,9 @@ impl Glob {
     }
 
     pub(crate) fn matches(&self, name: &str) -> bool {
+        if matches!(*self.parts, [Part::Any]) {
+            return true;
+        }
         let name = Vec::from_iter(name.chars());
         let (mut part, mut at) = (0, 0);
         // The part after the last `*`, and where in the name it is tried next.

@@ -72,10 +72,14 @@ impl Mentions {
         ordinal: u32,
         seqs: impl Iterator<Item = u64>,
     ) -> impl Iterator<Item = u64> {
-        let mut next = 0;
+        // A few steps of the iterator are cheaper than a lookup.
+        const STEPS_MAX: usize = 32;
+        let (mut next, mut later) = (0, None);
         seqs.filter(move |&seq| {
             if next < seq {
-                next = self.by_ordinal.after(ordinal, seq - 1).next().unwrap_or(u64::MAX);
+                let near = later.iter_mut().flatten().take(STEPS_MAX).find(|it: &u64| *it >= seq);
+                let look_up = || later.insert(self.by_ordinal.after(ordinal, seq - 1)).next();
+                next = near.or_else(look_up).unwrap_or(u64::MAX);
             }
             next == seq
         })

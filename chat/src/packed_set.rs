@@ -55,8 +55,8 @@ impl<const N: usize> PackedSet<N> {
     pub(crate) fn from(&self, start: [u64; N]) -> impl Iterator<Item = [u64; N]> {
         let is_past_end = Some(start) > self.last;
         let first = if is_past_end { start } else { self.chunk_of(start).unwrap_or(start) };
-        let rows = self.chunks.after(Bound::Included(&first)).flat_map(Rows::of);
-        rows.skip_while(move |row| *row < start)
+        let mut chunks = self.chunks.after(Bound::Included(&first)).map(Rows::of);
+        chunks.next().map(|rows| rows.from(start)).into_iter().chain(chunks).flatten()
     }
 
     /// The rows from `start` on that have its first column.
@@ -174,28 +174,41 @@ impl<'a, const N: usize> Rows<'a, N> {
     fn of((first, bytes): (&[u64; N], &'a Vec<u8>)) -> Self {
         Self { row: *first, is_at_start: true, rest: bytes }
     }
+
+    /// Skips the rows before `start`.
+    fn from(mut self, start: [u64; N]) -> Self {
+        self.is_at_start = self.find(|row| *row >= start).is_some();
+        self
+    }
+
+    #[inline(always)]
+    fn number(&mut self) -> Option<u64> {
+        let (mut number, mut shift) = (0, 0_u32);
+        loop {
+            let byte = *self.rest.split_off_first()?;
+            number |= u64::from(byte & 0x7f).wrapping_shl(shift);
+            if byte < 0x80 {
+                return Some(number);
+            }
+            shift = shift.wrapping_add(7);
+        }
+    }
 }
 
 impl<const N: usize> Iterator for Rows<'_, N> {
     type Item = [u64; N];
 
+    // Every lookup decodes half a chunk. Inlining keeps the row in registers.
+    #[inline(always)]
     fn next(&mut self) -> Option<[u64; N]> {
         step();
         if mem::take(&mut self.is_at_start) {
             return Some(self.row);
         }
         let mut is_relative = true;
-        for column in &mut self.row {
-            let (mut number, mut shift) = (0, 0);
-            loop {
-                let byte = *self.rest.split_off_first()?;
-                number |= u64::from(byte & 0x7f) << shift;
-                if byte < 0x80 {
-                    break;
-                }
-                shift += 7;
-            }
-            *column = if is_relative { *column + number } else { number };
+        for column in 0..N {
+            let number = self.number()?;
+            self.row[column] = number.wrapping_add(if is_relative { self.row[column] } else { 0 });
             is_relative &= number == 0;
         }
         Some(self.row)

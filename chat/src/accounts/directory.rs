@@ -118,16 +118,16 @@ impl State {
         Some(AccountName { username: &self.accounts.get(id)?.name, display_name, job_title })
     }
 
-    /// An account's role, without the cost of a whole view.
+    /// The role of an account that exists, without the cost of a whole view.
     #[must_use]
-    pub fn role(&self, id: AccountId) -> Option<Role> {
-        self.accounts.get(id).map(|it| it.role)
+    pub fn role(&self, id: AccountId) -> Role {
+        self.accounts.status(id).0
     }
 
     /// Whether the account is suspended.
     #[must_use]
     pub fn is_suspended(&self, id: AccountId) -> bool {
-        self.accounts.get(id).is_some_and(|it| it.suspended)
+        self.accounts.status(id).1
     }
 
     fn account_view(&self, id: AccountId, account: &Account) -> AccountView {

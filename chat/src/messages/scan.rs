@@ -221,7 +221,11 @@ impl MessageScan {
         self.remaining.end = first;
         while let Some(mut cursor) = self.pop_from(first) {
             let last = cursor.seq;
-            (cursor.seq, cursor.newest) = self.visit_bodies(&cursor, first, &mut may_hold);
+            (cursor.seq, cursor.newest) = if self.has_file == Some(true) {
+                self.visit_captions(&cursor, first, &mut may_hold)
+            } else {
+                self.visit_bodies(&cursor, first, &mut may_hold)
+            };
             self.visit_files(&cursor, last, &is_wanted_file);
             if cursor.seq > cursor.floor {
                 self.left.push(cursor);
@@ -268,6 +272,25 @@ impl MessageScan {
             }
         }
         (last, newest)
+    }
+
+    /// Like [`visit_bodies`](Self::visit_bodies), but looks only at the messages with attachments.
+    fn visit_captions(
+        &mut self,
+        cursor: &Cursor,
+        first: u64,
+        may_hold: &mut impl FnMut(RangeInclusive<u64>) -> bool,
+    ) -> (u64, u64) {
+        let Conversation { posts, annotations, .. } = &*cursor.conversation;
+        let seqs = annotations.files.before(&(cursor.seq + 1, 0)).rev().map(|((seq, _), _)| *seq);
+        for post in seqs.take_while(|seq| *seq > cursor.floor).filter_map(|seq| posts.get(seq)) {
+            if post.index < first {
+                return (post.seq, post.index);
+            } else if post.text.is_some_and(|body| may_hold(body..=body)) {
+                self.found.extend(self.filtered(cursor, post));
+            }
+        }
+        (cursor.floor, 0)
     }
 
     /// Collects the messages with a wanted attachment, among those that the cursor has passed since `last`.

@@ -421,6 +421,8 @@ impl Connection<'_> {
                     self.subscription.written(index);
                 }
                 socket.flush().await?;
+                // With recent messages and a fast client, nothing above waits.
+                tokio::task::yield_now().await;
             }
         }
         socket.flush().await

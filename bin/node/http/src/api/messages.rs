@@ -458,7 +458,9 @@ impl Message {
         reactions: ReactionFormat,
     ) -> Result<impl Fn(Self) -> Self + use<>, ApiError> {
         const NAMES_MAX: usize = 3;
-        let reader = (reactions == ReactionFormat::Summary).then(|| call.me(caller)).transpose()?;
+        let reader = (reactions == ReactionFormat::Summary)
+            .then(|| call.account_by_id(caller, caller.account))
+            .transpose()?;
         Ok(move |mut message: Self| {
             if let (Some(reader), Self::Visible(message)) = (&reader, &mut message) {
                 for (emoji, names) in &mut message.reactions {

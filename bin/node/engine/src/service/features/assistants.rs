@@ -1,5 +1,7 @@
 //! The operations of AI assistants: compact reads, and posts that cannot make the cluster fetch a link.
 
+use std::mem;
+
 use chat::{
     Action, ConversationId, InboxItem, MessageAction, MessageId, MessageView, Posting, Rejection,
     RequestId, State, Target, ThreadPage, TokenHash, Window, limits::PAGE_MAX,
@@ -69,11 +71,12 @@ impl RequestContext {
             before.is_none_or(|before| (item.activity, item.id) < before)
                 && (item.unread > 0 || !only_unread)
         };
-        let mut found = Vec::new();
+        // The first page usually suffices, also if it begins with the item at the cursor.
+        let (mut found, mut size) = (Vec::new(), PAGE_MAX.min(limit + 1));
         let mut next = before.map(|(activity, _)| activity.saturating_add(1));
         loop {
             next = self.read_state(|state| {
-                let page = state.inbox(account, next, PAGE_MAX)?;
+                let page = state.inbox(account, next, mem::replace(&mut size, PAGE_MAX))?;
                 for item in page.items.into_iter().filter(is_wanted).take(limit - found.len()) {
                     let name = item.conversation.strip_prefix('#');
                     let channel = name.and_then(|name| state.channel(account, name).ok());

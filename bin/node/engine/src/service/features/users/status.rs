@@ -63,8 +63,7 @@ impl AccountFilter<'_> {
             }
             AccountState::Problem => state.sign_in_problem(id).is_some(),
         };
-        self.state.is_none_or(has_state)
-            && self.role.is_none_or(|role| state.role(id) == Some(role))
+        self.state.is_none_or(has_state) && self.role.is_none_or(|role| state.role(id) == role)
     }
 }
 
