@@ -27,7 +27,9 @@ const BUGS: [(&str, Bug); 9] = [
     ("moderators.not_a_member", |state, ops, max| {
         state.channel_known_mut(ops).unwrap().moderators.insert(max, ());
     }),
-    ("suspended.signed_in", |state, _, max| state.account_known_mut(max).suspended = true),
+    ("suspended.signed_in", |state, _, max| {
+        state.accounts.update_role_or_suspension(max, |account| account.suspended = true);
+    }),
     // Larger than the loader's buffer.
     ("preferences.invalid_text", |state, _, max| {
         state.preferences.insert((max, "theme".into()), "x".repeat(100_000));
@@ -36,7 +38,8 @@ const BUGS: [(&str, Bug); 9] = [
         state.conversation_known_mut(ops).annotations.pins.insert(99, ());
     }),
     ("bots.invalid_role", |state, _, _| {
-        state.account_known_mut(state.undeleted_account("deploy").unwrap()).role = Role::Admin;
+        let bot = state.undeleted_account("deploy").unwrap();
+        state.accounts.update_role_or_suspension(bot, |account| account.role = Role::Admin);
     }),
     ("guest_ends.not_a_guest", |state, _, max| state.store_guest_end(max, Some(u64::MAX))),
 ];
