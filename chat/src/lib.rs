@@ -26,7 +26,7 @@
 #![no_std]
 
 extern crate alloc;
-#[cfg(any(test, feature = "small-limits"))]
+#[cfg(test)]
 extern crate std;
 
 // The frame that all features share.

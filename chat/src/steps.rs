@@ -2,30 +2,33 @@
 //!
 //! A step is a lookup in a map, or one item of an iteration. A node's build counts nothing.
 
-#[cfg(any(test, feature = "small-limits"))]
-std::thread_local! {
-    static STEPS: core::cell::Cell<u64> = const { core::cell::Cell::new(0) };
+#[cfg(not(test))]
+use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+#[cfg(test)]
+use crate::tests::add_steps;
+
+/// Adds to the count, and returns it. The generator has only one thread, so an atomic addition would be wasted.
+#[cfg(not(test))]
+#[inline(always)]
+fn add_steps(steps: u64) -> u64 {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    if !crate::limits::ARE_SHRUNK {
+        return 0;
+    }
+    let count = COUNT.load(Relaxed) + steps;
+    COUNT.store(count, Relaxed);
+    count
 }
 
 /// Counts one step.
 #[inline(always)]
-#[cfg_attr(
-    not(any(test, feature = "small-limits")),
-    expect(clippy::missing_const_for_fn, reason = "it is empty only in this build")
-)]
 pub(crate) fn step() {
-    #[cfg(any(test, feature = "small-limits"))]
-    STEPS.set(STEPS.get() + 1);
+    add_steps(1);
 }
 
 /// Returns the result of `work` and its steps, which are 0 unless the limits [are shrunk](crate::limits::ARE_SHRUNK).
 pub fn counted<T>(work: impl FnOnce() -> T) -> (T, u64) {
-    let so_far = || {
-        cfg_select! {
-            any(test, feature = "small-limits") => { STEPS.get() }
-            _ => { 0 }
-        }
-    };
-    let before = so_far();
-    (work(), so_far() - before)
+    let before = add_steps(0);
+    (work(), add_steps(0) - before)
 }

@@ -68,3 +68,10 @@ mod uptime;
 mod user_groups;
 mod usernames;
 mod webhooks;
+
+/// The counter behind [`crate::steps`]. Tests run in parallel, so each has its own.
+pub(crate) fn add_steps(steps: u64) -> u64 {
+    std::thread_local!(static COUNT: core::cell::Cell<u64> = const { core::cell::Cell::new(0) });
+    COUNT.set(COUNT.get() + steps);
+    COUNT.get()
+}
