@@ -128,9 +128,13 @@ async fn measure_block(
     api: Option<&Api>,
     baseline: Baseline,
 ) -> Result<Vec<Measurement>> {
-    // Large jobs continue in later entries, with pauses between them.
-    let is_large = block.section != Section::OneNode && is_full_run();
-    let period = Duration::from_millis(if is_large { 250 } else { 2 });
+    // Large jobs continue in later entries, with pauses between them. The leader looks for garbage once per second.
+    let section = if is_full_run() { block.section } else { Section::OneNode };
+    let period = Duration::from_millis(match section {
+        Section::SetUp | Section::OneNode => 2,
+        Section::OneNodeOnce | Section::ThreeNodes => 250,
+        Section::ThreeNodesOnce => 1_250,
+    });
     let quiet = |usual: f64| Some(Quiet { period, share: 1.5 * usual + QUIET_SHARE });
     let new = |row: &Row| Measurement {
         row: row.clone(),
