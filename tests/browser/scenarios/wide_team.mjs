@@ -25,7 +25,9 @@ export async function play(stage) {
   for (let tries = 0; tries < settings.tries; tries += 1) {
     const took = {};
     await page.goto("about:blank");
-    took.page = await time('[data-testid="message"]', () => page.goto(`${reader.url}/#/c/channel1`, { waitUntil: "commit" }));
+    took.page = await time('[data-testid="message"]', () =>
+      page.goto(`${reader.url}/#/c/channel1`, { waitUntil: "commit" }),
+    );
     await reader.isConnected();
     took.channel = await time(IN_CHANNEL, () => go("#/c/general"));
     took.members = await time('[data-testid="member"]', () => reader.at("members").dispatchEvent("click"));
