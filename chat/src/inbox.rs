@@ -212,7 +212,7 @@ impl State {
     }
 
     /// The messages after the read marker that the account has hidden.
-    fn hidden_unread(
+    pub(crate) fn hidden_unread(
         &self,
         account: AccountId,
         Membership { id, member, .. }: Membership<'_>,

@@ -227,8 +227,9 @@ impl State {
         let conversation = self.conversation_known(id);
         let root_post = conversation.posts.get(root).filter(|post| post.text.is_some());
         let threads = &conversation.annotations.threads;
-        let too_old = threads.replies_before(root, u64::MAX).nth(PARTICIPANT_REPLIES_MAX);
-        let after = too_old.filter(|_| self.level >= LEVEL_19).map_or(0, |(seq, _)| seq);
+        let too_old = (self.level >= LEVEL_19)
+            .then(|| threads.replies_before(root, u64::MAX).nth(PARTICIPANT_REPLIES_MAX));
+        let after = too_old.flatten().map_or(0, |(seq, _)| seq);
         let repliers = threads.replies_after(root, after).map(|(_, ordinal)| ordinal);
         for ordinal in root_post.into_iter().map(|post| post.author).chain(repliers) {
             if people.len() >= MENTIONS_MAX {
@@ -242,11 +243,8 @@ impl State {
     }
 
     /// Counts the unread messages that mention `account`: all of them, and those that are not thread-only.
-    pub(crate) fn mentions_in(
-        &self,
-        account: AccountId,
-        Membership { id, conversation, member }: Membership<'_>,
-    ) -> (u64, u64) {
+    pub(crate) fn mentions_in(&self, account: AccountId, membership: Membership<'_>) -> (u64, u64) {
+        let Membership { id, conversation, member } = membership;
         let (reader, annotations) = (self.account_known(account), &conversation.annotations);
         let (Mentions { by_ordinal, groups, .. }, posts) =
             (&annotations.mentions, &conversation.posts);
@@ -262,11 +260,7 @@ impl State {
             let is_named = annotations.mentions.contains(seq, reader.ordinal);
             (author != Some(Some(reader.ordinal)) && !is_muted_here && !is_named).then_some(seq)
         });
-        let has_hidden = reader
-            .hidden
-            .after(Bound::Excluded(&(id, after)))
-            .next()
-            .is_some_and(|it| it.0.0 == id);
+        let has_hidden = self.hidden_unread(account, membership).next().is_some();
         let is_readable = |seq: &u64| {
             !((has_hidden && reader.hidden.contains_key(&(id, *seq))) || posts.is_erased(*seq))
         };

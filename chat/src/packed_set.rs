@@ -35,14 +35,6 @@ impl<const N: usize> PackedSet<N> {
         Self { chunks: Map::new(), last: None }
     }
 
-    /// Builds a set from rows in any order. That is much faster than inserting them.
-    pub(crate) fn of(mut rows: Vec<[u64; N]>) -> Self {
-        rows.sort_unstable();
-        let mut set = Self::new();
-        rows.into_iter().for_each(|row| _ = set.insert(row));
-        set
-    }
-
     pub(crate) const fn last(&self) -> Option<[u64; N]> {
         self.last
     }

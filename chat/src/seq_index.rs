@@ -1,5 +1,7 @@
 //! An index from account ordinals to messages of one conversation. It is derived data and is not checkpointed.
 
+use alloc::vec::Vec;
+
 use crate::packed_set::PackedSet;
 
 /// Pairs of ordinal and `seq`.
@@ -11,8 +13,12 @@ impl SeqIndex {
         Self(PackedSet::new())
     }
 
+    /// Builds an index from pairs in any order. It sorts them first, because appending is much faster than inserting.
     pub(crate) fn of(pairs: impl Iterator<Item = (u32, u64)>) -> Self {
-        Self(PackedSet::of(pairs.map(|(ordinal, seq)| [ordinal.into(), seq]).collect()))
+        let (mut pairs, mut index) = (Vec::from_iter(pairs), Self::new());
+        pairs.sort_unstable();
+        pairs.into_iter().for_each(|(ordinal, seq)| index.insert(ordinal, seq));
+        index
     }
 
     pub(crate) fn insert(&mut self, ordinal: u32, seq: u64) {
