@@ -20,6 +20,9 @@ const NARROW = { width: 390, height: 740 };
 export const KEYS = { enter: "\ue007", shift: "\ue008", escape: "\ue00c" };
 const ELEMENT = "element-6066-11e4-a52e-4f735466cecf";
 
+/** The page may replace or cover an element between two commands, or before the driver has returned it. */
+const retry = (error) => (/stale|intercepted|interactable/.test(error.code) ? false : Promise.reject(error));
+
 export async function openStage(director) {
   const stage = new WebKitStage();
   stage.director = director;
@@ -134,12 +137,10 @@ class WebKitUser {
       [...document.querySelectorAll(selector)].findLast(
         (one) => one.checkVisibility() && one.textContent.includes(text),
       );
-    return eventually(`${selector} shows "${text}"`, () => this.evaluate(find, selector, text));
+    return eventually(`${selector} shows "${text}"`, () => this.evaluate(find, selector, text).catch(retry));
   }
 
-  /** The page may replace an element between two commands. */
   click(selector, text) {
-    const retry = (error) => (/stale|intercepted|interactable/.test(error.code) ? false : Promise.reject(error));
     return eventually(`${selector} is clicked`, async () =>
       this.stage
         .command("POST", `/element/${(await this.sees(selector, text))[ELEMENT]}/click`, {})
@@ -165,8 +166,11 @@ class WebKitUser {
   }
 
   async hover(selector) {
-    const actions = [{ type: "pointerMove", origin: await this.sees(selector), x: 0, y: 0 }];
-    await this.stage.command("POST", "/actions", { actions: [{ type: "pointer", id: "mouse", actions }] });
+    await eventually(`${selector} is under the pointer`, async () => {
+      const actions = [{ type: "pointerMove", origin: await this.sees(selector), x: 0, y: 0 }];
+      const pointer = { type: "pointer", id: "mouse", actions };
+      return this.stage.command("POST", "/actions", { actions: [pointer] }).then(() => true, retry);
+    });
   }
 
   async upload(selector, path) {
