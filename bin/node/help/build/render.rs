@@ -1,6 +1,6 @@
 //! Converts one Markdown page to HTML and to plain text, and its relative links to URLs under `/help`.
 
-use pulldown_cmark::{CowStr, Event, Options, Parser, Tag, TagEnd, html::push_html};
+use pulldown_cmark::{Alignment, CowStr, Event, Options, Parser, Tag, TagEnd, html::push_html};
 
 #[derive(Default)]
 pub(crate) struct Page {
@@ -54,6 +54,9 @@ pub(crate) fn render(path: &str, markdown: &str) -> Page {
             && !dest_url.contains(':')
         {
             *dest_url = page.add_link(path, dest_url, rest).into();
+        } else if let Event::Start(Tag::Table(alignments)) = &mut event {
+            // They would become inline styles, which the content security policy forbids.
+            alignments.fill(Alignment::None);
         } else if let Event::Html(text) | Event::InlineHtml(text) = event {
             event = Event::Text(text);
         }

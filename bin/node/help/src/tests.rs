@@ -80,6 +80,16 @@ fn every_link_leads_to_a_served_page_and_heading() {
 }
 
 #[test]
+fn no_page_has_an_inline_style() {
+    for Page { source, html, .. } in PAGES {
+        assert!(
+            !html.split('<').any(|it| it.split('>').next().unwrap().contains(" style=")),
+            "{source}"
+        );
+    }
+}
+
+#[test]
 fn the_navigation_has_every_page_of_the_manual() {
     let mut paths = Vec::new();
     find(&Path::new(ROOT).join("docs"), ".md", &mut paths);
