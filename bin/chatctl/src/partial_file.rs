@@ -2,12 +2,15 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::Write,
+    io::{Seek as _, Write as _},
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
 use crate::ClientError;
+
+/// The file is synced after this many bytes. On a node's own disk, one large flush would hold up its log.
+const SYNC_BYTES: u64 = 2 << 20;
 
 /// An incomplete download, readable only by its owner and removed on drop.
 pub(crate) struct PartialFile {
@@ -48,13 +51,16 @@ impl PartialFile {
     }
 
     pub(crate) fn truncate(&self) -> Result<(), ClientError> {
-        use std::io::Seek as _;
         let truncated = self.file.set_len(0).and_then(|()| (&self.file).rewind());
         truncated.map_err(io_error("writing", &self.path))
     }
 
     pub(crate) fn write(&self, bytes: &[u8]) -> Result<(), ClientError> {
-        (&self.file).write_all(bytes).map_err(io_error("writing", &self.path))
+        let write = |mut file: &File| {
+            let is_due = file.stream_position()? % SYNC_BYTES + bytes.len() as u64 >= SYNC_BYTES;
+            file.write_all(bytes).and_then(|()| if is_due { file.sync_data() } else { Ok(()) })
+        };
+        write(&self.file).map_err(io_error("writing", &self.path))
     }
 
     /// Syncs the complete download and renames it to its final path.
