@@ -54,6 +54,15 @@ impl<H: Host> Node<H> {
         self.host.send(peer, Lane::Control, Packet::Core(self.watermarks.greeting(peer)));
     }
 
+    /// Tells all peers if this node has halted on an older copy of its disk, so that they stop waiting for it. The first
+    /// report follows a new link, and is lost if a simultaneous dial replaces that.
+    pub fn repeat_rollback(&mut self, halt: &Halt) {
+        let Halt::RolledBack { held, .. } = *halt else { return };
+        for peer in self.shared.reports.connected_peers() {
+            self.host.send(peer, Lane::Control, Packet::Core(Message::RolledBack { held }));
+        }
+    }
+
     fn on_packet(&mut self, from: VoterId, packet: Packet) {
         match packet {
             Packet::Core(message) => self.on_message(from, message),

@@ -24,7 +24,9 @@ pub(super) async fn run<S: StateMachine>(
     clock: &Clock,
 ) -> Result<(), CoreError> {
     if let Err(error) = take_steps(&mut node, clock).await {
-        if matches!(error, CoreError::Halted { .. }) {
+        if let CoreError::Halted { halt, .. } = &error {
+            sleep(HALT_FLUSH_DELAY).await;
+            node.repeat_rollback(halt);
             sleep(HALT_FLUSH_DELAY).await;
         }
         return Err(error);
