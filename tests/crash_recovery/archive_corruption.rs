@@ -55,6 +55,14 @@ fn lost(archive: &Archive, what: &str) -> (IndexSet, Vec<u64>) {
             Err(error) => panic!("{what}: {error}"),
         }
     }
+    // Entries that are far apart are read without the rest of their blocks.
+    for pair in (1..=UPTO / 2).step_by(5).map(|index| [index, index + UPTO / 2]) {
+        let wanted = pair.into_iter().filter(|it| live.contains(*it)).map(entry);
+        match archive.pick(&pair) {
+            Ok(found) => assert_eq!(found, Vec::from_iter(wanted), "{what}: {pair:?}"),
+            Err(_) => assert!(pair.iter().any(|it| archive.entry(*it).is_err()), "{what}"),
+        }
+    }
     for index in CHECKPOINTS {
         match archive.read_checkpoint(&id(index), 0, CHUNK_BYTES) {
             Ok(found) => assert_eq!(found.unwrap(), state(index), "{what}: {index}"),

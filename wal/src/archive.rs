@@ -57,7 +57,9 @@ pub use self::{
     snapshot::Snapshot,
     staging::Staging,
 };
-use crate::{Entry, Identity, Options, Reader, disk::io::Io, error::Error};
+use crate::{
+    Entry, Identity, Options, Reader, disk::io::Io, error::Error, format::cursor::len_u64,
+};
 
 /// Bytes of the log moved to the history per step.
 const STEP_BYTES: usize = 1 << 20;
@@ -66,6 +68,8 @@ const TARGET_FILE_COUNT: u64 = 512;
 /// In version 2, a file of the main lane has this fraction of a segment's size, and a bulk file has the rest. Erasing a
 /// small entry and a bulk entry together then rewrites about one segment's worth.
 const SMALL_FILE_DIVISOR: u64 = 4;
+/// From this average distance between wanted entries, few share a block, so checking whole blocks wastes time.
+const SPARSE_GAP: u64 = 16;
 
 /// Checkpoints and history. Cheap to clone; any thread may use it.
 #[derive(Clone, Debug)]
@@ -220,7 +224,16 @@ impl Archive {
 
     fn pick_from(&self, files: &Files, indexes: &[u64]) -> Result<Vec<Entry>, Error> {
         let (mut picked, mut lookup) = (Vec::new(), files.lookup());
+        let span = indexes.last().zip(indexes.first()).map_or(0, |(to, from)| to.abs_diff(*from));
+        let is_sparse = span.checked_div(len_u64(indexes.len())) >= Some(SPARSE_GAP);
         for &index in indexes {
+            if is_sparse
+                && let Some(file) = files.from(Lane::Main, index).first()
+                && let Some(entry) = file.open()?.single(index)?
+            {
+                picked.push(entry);
+                continue;
+            }
             let found = match lookup.find(Lane::Main, index)? {
                 None => lookup.find(Lane::Bulk, index)?,
                 found => found,

@@ -32,7 +32,7 @@ use crate::{
     disk::io::Io,
     error::{Damage, Error},
     format::{
-        batch::{FRAME_ALIGN, Frame, Record, Seed, frame_bytes},
+        batch::{FRAME_ALIGN, Frame, Record, Seed, frame_bytes, peek},
         cursor::{Cursor, len_u64, to_usize},
     },
 };
@@ -169,6 +169,22 @@ impl OpenHistory {
     /// The number of the block that covers `index`.
     pub(super) fn block_of(&self, index: u64) -> usize {
         self.blocks.partition_point(|block| block.first <= index).saturating_sub(1)
+    }
+
+    /// Reads one entry, and checks no other frame of its block. `None` means that only [`Self::span`] can tell.
+    pub(super) fn single(&self, index: u64) -> Result<Option<Entry>, Error> {
+        let number = self.block_of(index);
+        let (mut offset, end) = (self.offset_of(number), self.offset_of(number.saturating_add(1)));
+        let mut rest = match self.input.read(offset, end, Source::Cache) {
+            Err(Error::Rotten { .. }) => return Ok(None),
+            read => read?,
+        };
+        while let Some(frame) = peek(&rest, offset).filter(|it| it.entry_index != Some(index)) {
+            rest.advance(to_usize(frame.next_offset.saturating_sub(offset)).min(rest.len()));
+            offset = frame.next_offset;
+        }
+        let frame = Frame::decode(&rest, self.seed, offset).ok();
+        Ok(frame.and_then(|(frame, _)| frame.to_entry(&rest)).filter(|it| it.index == index))
     }
 
     /// Reads the blocks `from..to`.
