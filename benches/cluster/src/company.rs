@@ -161,9 +161,11 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
     let seconds = (caught_up - failover.start).as_secs_f64();
     report_target("caught up after kill -9, s", seconds, AtMost(5.0), &more);
     let more = format!("peak RSS, with {} HTTP connections", tally.http_connections_max);
-    report_target("memory per node, MB", peak_bytes / 1e6, AtMost(220.0), &more);
+    // The peak follows the failover, when each survivor has half of all connections and their new handshakes.
+    report_target("memory per node, MB", peak_bytes / 1e6, AtMost(250.0), &more);
     report_target("idle CPU, % of a core", idle_cpu, AtMost(10.0), "all nodes");
-    report_target("steady CPU, % of a core", steady_cpu, AtMost(35.0), "all nodes");
+    // A fifth of a core per node. The figure depends on the machine, so compare builds with `--node`.
+    report_target("steady CPU, % of a core", steady_cpu, AtMost(60.0), "all nodes");
     report_target("log entries while idle", idle_entries as f64, AtMost(0.0), "");
     check(&tally, browsers.len())
 }

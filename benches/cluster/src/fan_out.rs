@@ -293,7 +293,8 @@ fn report_nodes(plan: Plan, before: &[Usage], idle: &[Usage], after: &[Usage], e
     report_line(&format!("CPU of the nodes, of one core: {}", cpu.join(" ")));
 }
 
-/// Compares the CPU time of a delivery with that of a plaintext write of the same size.
+/// Compares the CPU time of a delivery with that of a plaintext write of the same size. Unlike that write, a delivery
+/// also wakes a task and a reader, encrypts, and has its share of the replication.
 fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     let cpu: Duration =
         idle.iter().zip(after).map(|(idle, after)| after.cpu.saturating_sub(idle.cpu)).sum();
@@ -305,7 +306,7 @@ fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     report_target(
         "CPU time per delivery / plain write",
         each_us / plain_us,
-        Threshold::AtMost(2.0),
+        Threshold::AtMost(3.0),
         &more,
     );
     Ok(())

@@ -61,10 +61,13 @@ pub(super) async fn run(build: &Build, gb: u64) -> Result<()> {
         store.erase(&size).await?;
         restarts.push(store.restart(&size).await?);
     }
-    for (at, name) in ["restart", "descriptors", "memory"].into_iter().enumerate() {
+    for (at, name) in ["restart", "descriptors"].into_iter().enumerate() {
         let ratio = restarts[1][at] / restarts[0][at];
         report_target(&format!("ten times: {name}"), ratio, AtMost(1.5), "with the state");
     }
+    // The state grows with the messages and attachments, so a ratio would depend on the size.
+    let per_gb = (restarts[1][2] - restarts[0][2]) / (0.9 * gb.max(1) as f64);
+    report_target("memory per GB, MB", per_gb, AtMost(1.5), "with the state");
     Ok(())
 }
 
