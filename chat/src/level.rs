@@ -26,6 +26,12 @@ impl State {
         self
     }
 
+    /// The feature level at which the next entry is applied. A checkpoint does not have it.
+    #[must_use]
+    pub const fn level(&self) -> u16 {
+        self.level
+    }
+
     /// Applies an entry that raises the feature level.
     ///
     /// # Panics

@@ -271,6 +271,12 @@ impl<S: StateMachine> Applier<S> {
         Ok(())
     }
 
+    /// The epoch that covers an applied entry, unless it is too old. This waits for the batch that is being applied.
+    pub fn epoch_at(&self, index: u64) -> Option<replication::EpochId> {
+        let head = self.head.lock().unwrap_or_else(PoisonError::into_inner);
+        head.lineage.span(Index(index)).map(|span| span.id)
+    }
+
     /// Whether committed entries wait for [`Applier::step`].
     pub fn has_work(&self) -> bool {
         let progress = self.progress();

@@ -9,7 +9,7 @@
 //!   3 entry  | index u64 | term u64 | entry checksum u32 | kind u8 | payload |
 //!   4 end    | SHA-256 of every byte before this record |
 //!   5 settings | the cluster settings, encoded as in a genesis |  optional; written from feature level 7 on
-//!   8 level  | feature level u16 |  only in the backups of `ReplicatedLog`, which have no settings
+//!   8 level  | feature level u16 |  in the backups of `ReplicatedLog`, which have no settings, and in version 2
 //! ```
 //!
 //! Numbers are little-endian. A CRC covers the record's file offset (u64), length, kind and body. The entries are
@@ -24,6 +24,9 @@
 //!   6 directory | the name of the directory with the pieces, which is beside the restore point |
 //!   7 piece     | SHA-256 | bytes u64 | first u64 | last u64 | entries u64 | indexes CRC u32 | last checksum u32 |
 //! ```
+//!
+//! Version 2 marks an *exact* state, on which the log can be replayed. The application must remove from it what a restore
+//! must not bring back, such as sessions. All other backups have version 1, and lack that already.
 //!
 //! Invariants:
 //! - a truncated, modified or reordered file is rejected, with the offset of the problem;
@@ -59,8 +62,10 @@ pub use self::{
     write::{CHUNK_BYTES, StateSink, Writer},
 };
 
-/// The backup format version. Older versions always remain readable.
-pub const BACKUP_VERSION: u32 = 1;
+/// The newest backup format version. Older versions always remain readable.
+pub const BACKUP_VERSION: u32 = EXACT_VERSION;
+const USUAL_VERSION: u32 = 1;
+const EXACT_VERSION: u32 = 2;
 /// Maximum size of a record body.
 pub const RECORD_BYTES_MAX: usize = 1 << 20;
 

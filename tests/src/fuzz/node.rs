@@ -100,7 +100,7 @@ fn check_backup(bytes: &[u8]) -> bool {
     let head = reader.head().clone();
     let mut again = Vec::new();
     let mut writer = match reader.piece_list() {
-        Some(list) => Writer::begin_point(&head, None, list, &mut again),
+        Some(list) => Writer::begin_point(&head, None, reader.exact_level(), list, &mut again),
         None => Writer::begin(&head, &mut again),
     };
     loop {
@@ -189,7 +189,7 @@ fn restore_point() -> [Vec<u8>; 2] {
         Head { index: 7, term: 3, time_us: 1 << 50, entries: 2, cluster_name: "office".to_owned() };
     let list = PieceList { directory: "pieces".to_owned(), pieces: vec![piece] };
     let mut point = Vec::new();
-    let mut writer = Writer::begin_point(&head, None, &list, &mut point);
+    let mut writer = Writer::begin_point(&head, None, None, &list, &mut point);
     writer.state(b"a state", &mut point);
     writer.end(&mut point);
     [point, contents.to_vec()]

@@ -3,8 +3,9 @@
 //!
 //! Invariants:
 //! - passwords and tokens appear only as hashes, as in the log;
-//! - sessions are omitted, so a restore cannot revive one that has ended;
-//! - a backup has no feature level. The restored cluster passes through all of them again.
+//! - a restore revives no session. Only the exact state of an off-site backup has them, and
+//!   [`contents::read_state`] drops them;
+//! - the restored cluster passes through all feature levels again.
 
 pub mod contents;
 pub mod placeholder;

@@ -25,7 +25,7 @@ use chat::State;
 use engine::{
     backup::{
         Head, Source,
-        contents::{Contents, is_lossy, read_state},
+        contents::{Contents, Loaded, read_state},
         parts::PartsWriter,
     },
     clock::host_us,
@@ -150,8 +150,8 @@ pub(crate) fn create(args: &RestoreArgs) -> Result<Outcome, NodeError> {
     }
     let mut source = open(&args.file)?;
     let head = source.head().clone();
-    let (state, id) = read_state(&mut source)?;
-    source.is_lossy = is_lossy(&state, id);
+    let Loaded { state, is_lossy, .. } = read_state(&mut source)?;
+    source.is_lossy = is_lossy;
     let loss = loss_notice(&source.path, source.is_lossy, options.accept_lossy_load)?;
     let seal_keys = state.seal_keys();
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();

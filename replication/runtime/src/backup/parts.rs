@@ -73,7 +73,7 @@ impl PartsWriter {
         }
         let list = PieceList { directory: PIECES.to_owned(), pieces: self.pieces };
         durable_fs::write_file(&path, Access::Private, |file| {
-            Writer::point(head, settings, &list, state, |bytes| {
+            Writer::point(head, settings, None, &list, state, |bytes| {
                 file.write_all(&bytes).map_err(FileError::io("write", &path))
             })
         })?;

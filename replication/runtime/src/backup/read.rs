@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, BackupError, DIRECTORY, END, ENTRY, HEADER, Head, LEVEL, MAGIC, PIECE,
-    POINT_MAGIC, Piece, PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE,
+    BACKUP_VERSION, BackupError, DIRECTORY, END, ENTRY, EXACT_VERSION, HEADER, Head, LEVEL, MAGIC,
+    PIECE, POINT_MAGIC, Piece, PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE,
     decode_entry, record_crc,
 };
 
@@ -30,6 +30,7 @@ pub struct Reader<R> {
     head: Head,
     settings: Option<Settings>,
     level: Option<u16>,
+    exact_level: Option<u16>,
     piece_list: Option<PieceList>,
 }
 
@@ -58,6 +59,7 @@ impl<R: Read> Reader<R> {
             head,
             settings: None,
             level: None,
+            exact_level: None,
             piece_list: None,
         };
         let magic = match reader.take(MAGIC.len()) {
@@ -90,6 +92,11 @@ impl<R: Read> Reader<R> {
                 .map_err(|_length| reader.damaged("invalid level"))?;
             reader.level = Some(u16::from_le_bytes(level));
             reader.advance()?;
+        }
+        if version == EXACT_VERSION {
+            let level = reader.level.take().filter(|_| magic == POINT_MAGIC[..]);
+            let invalid = BackupError::Corrupt { offset: 0, what: "invalid format version" };
+            reader.exact_level = Some(level.ok_or(invalid)?);
         }
         if magic == POINT_MAGIC[..] {
             reader.piece_list = Some(reader.read_piece_list()?);
@@ -133,6 +140,11 @@ impl<R: Read> Reader<R> {
     /// The feature level of the state, if the backup has one.
     pub const fn level(&self) -> Option<u16> {
         self.level
+    }
+
+    /// The feature level of an exact state, or `None` for any other.
+    pub const fn exact_level(&self) -> Option<u16> {
+        self.exact_level
     }
 
     /// The backup's header.

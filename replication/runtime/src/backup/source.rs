@@ -67,6 +67,11 @@ impl Source {
         self.reader.settings()
     }
 
+    /// The feature level of an exact state, or `None` for any other.
+    pub const fn exact_level(&self) -> Option<u16> {
+        self.reader.exact_level()
+    }
+
     /// The pieces, if this is a restore point.
     pub const fn piece_list(&self) -> Option<&PieceList> {
         self.reader.piece_list()

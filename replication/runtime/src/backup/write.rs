@@ -5,8 +5,9 @@ use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, DIRECTORY, END, ENTRY, HEADER, Head, LEVEL, MAGIC, PIECE, POINT_MAGIC,
-    PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, entry_prefix, record_crc,
+    DIRECTORY, END, ENTRY, EXACT_VERSION, HEADER, Head, LEVEL, MAGIC, PIECE, POINT_MAGIC,
+    PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, USUAL_VERSION, entry_prefix,
+    record_crc,
 };
 
 /// The approximate size of the chunks in which a backup is sent.
@@ -26,7 +27,7 @@ impl Writer {
     /// Writes the header. The state must follow, then the entries.
     #[must_use]
     pub fn begin(head: &Head, out: &mut Vec<u8>) -> Self {
-        Self::with_header(MAGIC, head, out)
+        Self::with_header(MAGIC, USUAL_VERSION, head, out)
     }
 
     /// Writes everything that precedes the state of a restore point. No entries may follow the state.
@@ -34,12 +35,17 @@ impl Writer {
     pub fn begin_point(
         head: &Head,
         settings: Option<Settings>,
+        exact_level: Option<u16>,
         list: &PieceList,
         out: &mut Vec<u8>,
     ) -> Self {
-        let mut writer = Self::with_header(POINT_MAGIC, head, out);
+        let version = if exact_level.is_some() { EXACT_VERSION } else { USUAL_VERSION };
+        let mut writer = Self::with_header(POINT_MAGIC, version, head, out);
         if let Some(settings) = settings {
             writer.settings(settings, out);
+        }
+        if let Some(level) = exact_level {
+            writer.record(LEVEL, &[&level.to_le_bytes()], out);
         }
         writer.record(DIRECTORY, &[list.directory.as_bytes()], out);
         for piece in &list.pieces {
@@ -48,16 +54,17 @@ impl Writer {
         writer
     }
 
-    /// Writes a whole restore point to `sink`.
+    /// Writes a whole restore point to `sink`. `exact_level` marks its state as exact, and is that state's feature level.
     pub fn point<E>(
         head: &Head,
         settings: Option<Settings>,
+        exact_level: Option<u16>,
         list: &PieceList,
         state: impl FnOnce(StateSink<'_, E>) -> Result<(), E>,
         mut sink: impl FnMut(Vec<u8>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut out = Vec::new();
-        let mut writer = Self::begin_point(head, settings, list, &mut out);
+        let mut writer = Self::begin_point(head, settings, exact_level, list, &mut out);
         state(&mut |chunk: &[u8]| {
             writer.state(chunk, &mut out);
             sink(std::mem::take(&mut out))
@@ -103,11 +110,11 @@ impl Writer {
         sink(out)
     }
 
-    fn with_header(magic: [u8; 8], head: &Head, out: &mut Vec<u8>) -> Self {
+    fn with_header(magic: [u8; 8], version: u32, head: &Head, out: &mut Vec<u8>) -> Self {
         let mut writer = Self { digest: Sha256::new(), offset: 0 };
         let start = out.len();
         out.extend_from_slice(&magic);
-        out.extend_from_slice(&BACKUP_VERSION.to_le_bytes());
+        out.extend_from_slice(&version.to_le_bytes());
         writer.track_written(out, start);
         let Head { index, term, time_us, entries, cluster_name } = head;
         let numbers = [index, term, time_us, entries].map(|number| number.to_le_bytes());

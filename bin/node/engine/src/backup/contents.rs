@@ -60,7 +60,7 @@ impl Contents {
     ) -> Result<Self, FileError> {
         let mut source = Source::open(path)?;
         let (head, settings) = (source.head().clone(), source.settings());
-        let (state, id) = read_state(&mut source)?;
+        let Loaded { state, id, is_lossy } = read_state(&mut source)?;
         let live = machine::live_set(&state);
         check_entries(&mut source, &live)?;
         let is_point = source.piece_list().is_some();
@@ -72,7 +72,7 @@ impl Contents {
             // Only the settings tell a backup of release 0.3.0 from an older one.
             level: state.data_level().max(settings.map_or(0, |_| LEVEL_13)),
             id,
-            is_lossy: is_lossy(&state, id),
+            is_lossy,
             live,
             digest,
             seal_keys: state.seal_keys(),
@@ -85,8 +85,28 @@ impl Contents {
     }
 }
 
-/// Loads the state of a backup. Returns it with the id of the checkpoint that has the same bytes.
-pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), FileError> {
+/// The state of a backup.
+#[derive(Debug)]
+pub struct Loaded {
+    /// The state.
+    pub state: chat::State,
+    /// The checkpoint that has the backup's bytes.
+    pub id: CheckpointId,
+    /// Whether this version drops data when it loads those bytes.
+    pub is_lossy: bool,
+}
+
+/// Loads the state that a cluster is restored to.
+pub fn read_state(source: &mut Source) -> Result<Loaded, FileError> {
+    let mut loaded = read_exact_state(source)?;
+    if let Some(level) = source.exact_level() {
+        loaded.state = loaded.state.at_level(level).without_sessions().at_level(0);
+    }
+    Ok(loaded)
+}
+
+/// Loads the state as it is stored, which may be with its sessions.
+pub(crate) fn read_exact_state(source: &mut Source) -> Result<Loaded, FileError> {
     let (state, id) = source.read_state(|chunks| machine::load_state(chunks))?;
     let state = state.map_err(|error| match error {
         CheckpointError::Source(_) => source.damaged("unreadable state"),
@@ -101,13 +121,9 @@ pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), Fi
     if state.applied() != id.index {
         return Err(source.damaged("the state's index differs from the header"));
     }
-    Ok((state, id))
-}
-
-/// Whether the result of [`read_state`] encodes to other bytes than the backup has.
-#[must_use]
-pub fn is_lossy(state: &chat::State, id: CheckpointId) -> bool {
-    compare_encoding(&CheckpointHeader::default(), &machine::Chat(state.clone()), 0, id).is_err()
+    let chat = machine::Chat(state);
+    let is_lossy = compare_encoding(&CheckpointHeader::default(), &chat, 0, id).is_err();
+    Ok(Loaded { state: chat.0, id, is_lossy })
 }
 
 /// Reads back a backup that was just written for these live entries, and returns its index. It checks all that

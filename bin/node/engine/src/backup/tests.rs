@@ -42,7 +42,7 @@ fn sample_point(directory: &str) -> (Vec<u8>, Vec<Bytes>) {
     let (pieces, files) = [4, 9].map(piece).into_iter().unzip();
     let list = PieceList { directory: directory.to_owned(), pieces };
     let mut bytes = Vec::new();
-    let mut writer = Writer::begin_point(&head, None, &list, &mut bytes);
+    let mut writer = Writer::begin_point(&head, None, None, &list, &mut bytes);
     writer.state(b"the state", &mut bytes);
     writer.end(&mut bytes);
     (bytes, files)
@@ -67,12 +67,12 @@ fn a_newer_version_is_not_reported_as_corruption() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     let mut next = sample();
-    next[8] += 1;
+    next[8] += 2;
     std::fs::write(&file, next).unwrap();
     let error = Contents::of(&file).unwrap_err();
     assert_eq!(error.exit_code(), 2);
     let message =
-        ": the backup has format version 2, but this program supports up to 1: use a newer release";
+        ": the backup has format version 3, but this program supports up to 2: use a newer release";
     assert!(error.to_string().ends_with(message), "{error}");
 }
 

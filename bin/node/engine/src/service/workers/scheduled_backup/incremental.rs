@@ -81,6 +81,7 @@ pub(super) fn store(
         Writer::point(
             &head,
             settings,
+            None,
             &list,
             |mut out| state.write_checkpoint(&mut out),
             |bytes| sink(bytes.into()),

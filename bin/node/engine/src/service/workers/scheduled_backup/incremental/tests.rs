@@ -286,7 +286,7 @@ fn a_copied_restore_point_keeps_its_pieces_and_other_nodes_keep_theirs() {
     assert_eq!(restored(&kept).unwrap(), entries);
 
     // A newer release may list pieces in a way that this one cannot read.
-    fs::write(&kept, b"HFRPOINT\x02\0\0\0").unwrap();
+    fs::write(&kept, b"HFRPOINT\x03\0\0\0").unwrap();
     let inventory = Inventory::take(&directory, None, &|| false).unwrap();
     let error = inventory.clean(&directory, &|| false).unwrap_err();
     assert_matches!(error, ScheduledError::UnreadablePoint(_));
