@@ -1,18 +1,21 @@
-//! Fuzz targets for the index of an off-site backup, and for the files with its secrets.
+//! Fuzz targets for the indexes and tails of off-site backups, and for the files with their secrets.
 
 use std::{assert_matches, sync::LazyLock};
 
 use offsite::{
-    Credentials, Id, Index, IndexName, Kind, Location, Object, RecoveryKey, Retained, SeriesKey,
-    StoredPiece,
+    Base, Credentials, Id, Index, IndexName, Kind, Location, Mark, Object, RecoveryKey, Retained,
+    SeriesKey, StoredPiece, Tail, TailHeader, TailName,
 };
 
 use super::Target;
 
 const KEY: &str = "AGE-SECRET-KEY-1WP9CGRPUASW9E3KLEGG7M8T9S2MRU8E92QTFZS98AE8Z9F9830KQZLF46Y";
 const NAME: IndexName = IndexName { number: 7, id: Id([1; 16]) };
-static SERIES: LazyLock<SeriesKey> =
-    LazyLock::new(|| RecoveryKey::parse(KEY.as_bytes()).expect("a key").series_key());
+const MARK: Mark = Mark { entry: 6, epoch: NAME.id, checksum: 5 };
+const TAIL_NAME: TailName = TailName { first: 7, last: 7, time_s: 1_800_000_000, id: NAME.id };
+static RECOVERY_KEY: LazyLock<RecoveryKey> =
+    LazyLock::new(|| RecoveryKey::parse(KEY.as_bytes()).expect("a key"));
+static SERIES: LazyLock<SeriesKey> = LazyLock::new(|| RECOVERY_KEY.series_key());
 
 pub(super) const INDEX: Target = Target {
     name: "offsite_index",
@@ -24,7 +27,7 @@ pub(super) const INDEX: Target = Target {
             series: SERIES.series(),
             name: NAME,
             previous: Some(NAME),
-            retained: vec![Retained { name: NAME, kind: Kind::Partial }],
+            retained: vec![Retained { name: NAME, kind: Kind::Partial, extra: true }],
             floor: 1,
             conflict: false,
             kind: Kind::Complete,
@@ -37,8 +40,22 @@ pub(super) const INDEX: Target = Target {
             }],
             point: vec![object.clone()],
             config: Some(object),
+            base: Some(Base { mark: MARK, time_us: 2, scheduled_us: 1, config: "ef".repeat(32) }),
         };
         vec![serde_json::to_vec(&index).expect("JSON")]
+    },
+    allocation_max: |len| 16 * len + 4_096,
+    rounds: 1_000,
+};
+
+/// The entries in a tail are a piece, which the target for backups parses.
+pub(super) const TAIL: Target = Target {
+    name: "offsite_tail",
+    run: tail,
+    seeds: || {
+        let after = Mark { entry: 7, ..MARK };
+        let header = TailHeader { version: 1, name: TAIL_NAME, before: MARK, after, hash: Some(9) };
+        vec![header.body(b"age-encryption.org/v1\n"), TAIL_NAME.to_string().into()]
     },
     allocation_max: |len| 16 * len + 4_096,
     rounds: 1_000,
@@ -71,6 +88,20 @@ fn index(bytes: &[u8]) -> bool {
     assert!(index.objects().all(|it| it.bytes <= index.bytes()));
     let again = Index::sign(&serde_json::to_vec(&index).expect("JSON"), &SERIES);
     assert_matches!(Index::decode(&again, NAME, &SERIES), Ok(Some(it)) if it == index);
+    true
+}
+
+/// The input is tried as a name and a file from the provider, and as the contents that a compromised node has signed.
+fn tail(bytes: &[u8]) -> bool {
+    let name = str::from_utf8(bytes).ok().and_then(|it| it.parse::<TailName>().ok());
+    assert!(name.is_none_or(|it| it.to_string().as_bytes() == bytes && it.first <= it.last));
+    let file = bytes.to_vec().into();
+    assert_matches!(Tail::decode(&file, TAIL_NAME, &SERIES), Ok(None), "nobody guesses an HMAC");
+    let Ok(Some(tail)) = Tail::decode(&Tail::sign(bytes, &SERIES), TAIL_NAME, &SERIES) else {
+        return name.is_some();
+    };
+    assert_eq!((tail.header.before.entry, tail.header.after.entry), (6, 7));
+    assert!(tail.entries(&RECOVERY_KEY).is_none(), "nobody guesses a ciphertext");
     true
 }
 

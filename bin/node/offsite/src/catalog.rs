@@ -3,8 +3,9 @@
 use jiff::Timestamp;
 
 use crate::{
-    Error, Index, IndexName, Kind, SeriesKey, Store,
+    Base, Error, Index, IndexName, Kind, SeriesKey, Store, TailName,
     series::{self, Series},
+    shipper::SECOND_US,
     store::read_confirmed,
 };
 
@@ -26,6 +27,8 @@ pub struct Choice {
     pub description: String,
     /// Whether it is authentic, and all of its objects are listed.
     pub is_restorable: bool,
+    /// The start of a replay, if it has an exact state.
+    pub base: Option<Base>,
 }
 
 impl Catalog {
@@ -130,6 +133,28 @@ impl Catalog {
         )))
     }
 
+    /// One line per span of time to which the log can be replayed, newest first. It trusts the names of the tails.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn windows(&self, store: &dyn Store, key: &SeriesKey) -> Result<String, Error> {
+        let (names, mut windows) = (TailName::list(store, key)?, Vec::<(u64, TailName)>::new());
+        let restorable = self.choices.iter().filter(|it| it.is_restorable);
+        for base in restorable.filter_map(|it| it.base.as_ref()) {
+            let from_s = base.time_us.div_ceil(SECOND_US);
+            match (TailName::reach(&names, base.mark.entry), windows.last_mut()) {
+                (Some(end), Some(newer)) if end == newer.1 => newer.0 = from_s,
+                (end, _) => windows.extend(end.map(|end| (from_s, end))),
+            }
+        }
+        let time = |seconds: u64| format_time(seconds.try_into().unwrap_or(0));
+        let line = |(from_s, end): (u64, TailName)| {
+            let text = format!("  from {} to {}\n", time(from_s), time(end.time_s));
+            (from_s <= end.time_s).then_some(text)
+        };
+        Ok(windows.into_iter().filter_map(line).collect())
+    }
+
     /// One line per backup, which begins with the value for `--point`.
     #[must_use]
     pub fn table(&self) -> String {
@@ -145,12 +170,17 @@ impl Catalog {
 
 impl Choice {
     fn broken(name: IndexName, problem: &str) -> Self {
-        Self { name, description: format!("its index is {problem}"), is_restorable: false }
+        Self {
+            name,
+            description: format!("its index is {problem}"),
+            is_restorable: false,
+            base: None,
+        }
     }
 
     fn of(index: &Index, series: &Series) -> Option<Self> {
         let missing = index.objects().filter(|it| !series.has(it)).count();
-        let time = Timestamp::from_second(index.time).unwrap_or_default().strftime("%F %T UTC");
+        let time = format_time(index.time);
         let remark = match index.kind {
             Kind::Partial => return None,
             _ if missing > 0 => format!("; objects that are missing or truncated: {missing}"),
@@ -164,7 +194,12 @@ impl Choice {
             index.entry,
             index.bytes() as f64 / f64::from(1 << 20)
         );
-        Some(Self { name: index.name, description, is_restorable: missing == 0 })
+        Some(Self {
+            name: index.name,
+            description,
+            is_restorable: missing == 0,
+            base: index.base.clone(),
+        })
     }
 
     /// Reads its index again.
@@ -174,6 +209,10 @@ impl Choice {
     pub fn index(&self, store: &dyn Store, key: &SeriesKey) -> Result<Index, Error> {
         Index::read(store, key, self.name)?.ok_or_else(|| Error::Damaged(self.name.key(key)))
     }
+}
+
+fn format_time(seconds: i64) -> String {
+    Timestamp::from_second(seconds).unwrap_or_default().strftime("%F %T UTC").to_string()
 }
 
 /// Compares the newest backup of another series with `date`, a time and an entry. The store's own times are useless,

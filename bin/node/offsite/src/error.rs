@@ -100,6 +100,9 @@ pub enum OffsiteError {
     /// A copy of the bucket cannot be read.
     #[error("cannot read {}", .0.display())]
     Io(PathBuf, #[source] io::Error),
+    /// A download cannot be saved.
+    #[error("cannot write {}", .0.display())]
+    Unwritable(PathBuf, #[source] io::Error),
     /// The result is no longer needed.
     #[error("the transfer was interrupted")]
     Interrupted,

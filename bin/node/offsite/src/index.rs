@@ -10,11 +10,13 @@ use std::{fmt, str::FromStr};
 
 use bytes::Bytes;
 use ring::hmac;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    Error, RecoveryKey, SeriesKey, Store,
+    Error, Mark, RecoveryKey, SeriesKey, Store,
+    round::read_probing,
+    series,
     store::{put_verified, read_confirmed},
 };
 
@@ -81,6 +83,30 @@ pub struct Retained {
     pub name: IndexName,
     /// Its contents.
     pub kind: Kind,
+    /// Whether it was taken between two scheduled ones.
+    #[serde(default)]
+    pub extra: bool,
+}
+
+/// The facts about a backup whose state is exact, so that tails can be replayed on it.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Base {
+    /// Its last entry.
+    pub mark: Mark,
+    /// The time of its snapshot, in microseconds since 1970.
+    pub time_us: u64,
+    /// That time of the newest scheduled backup, which may be this one.
+    pub scheduled_us: u64,
+    /// The [fingerprint](SeriesKey::fingerprint) of the settings that all nodes share.
+    pub config: String,
+}
+
+impl Base {
+    /// Whether it was taken between two scheduled ones. Those do not count towards the backups that are kept.
+    #[must_use]
+    pub const fn is_extra(&self) -> bool {
+        self.scheduled_us != self.time_us
+    }
 }
 
 /// The objects of one backup, and its place in the series.
@@ -112,6 +138,9 @@ pub struct Index {
     pub point: Vec<Object>,
     /// The node's configuration.
     pub config: Option<Object>,
+    /// The start of a replay, if the backup was taken with log shipping.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base: Option<Base>,
 }
 
 impl Index {
@@ -139,10 +168,6 @@ impl Index {
     /// # Errors
     /// It is authentic, but has a later format.
     pub fn decode(file: &[u8], name: IndexName, key: &SeriesKey) -> Result<Option<Self>, Error> {
-        #[derive(Deserialize)]
-        struct Version {
-            version: u32,
-        }
         let authentic = || {
             let [start, middle, end] = PARTS.map(str::as_bytes);
             let (tag, rest) = file.strip_prefix(start)?.split_at_checked(64)?;
@@ -150,10 +175,7 @@ impl Index {
             hmac::verify(&key.mac(), body, &hex::decode(tag).ok()?).ok().map(|()| body)
         };
         let Some(body) = authentic() else { return Ok(None) };
-        if serde_json::from_slice(body).is_ok_and(|it: Version| it.version > VERSION) {
-            return Err(Error::Newer);
-        }
-        let index = serde_json::from_slice::<Self>(body).ok();
+        let index = decode_versioned::<Self>(body, VERSION)?;
         Ok(index.filter(|it| it.name == name && it.series == key.series()))
     }
 
@@ -165,6 +187,38 @@ impl Index {
     ) -> Result<Option<Self>, Error> {
         let file = store.get(&name.key(key), INDEX_BYTES_MAX)?;
         file.map_or(Ok(None), |file| Self::decode(&file, name, key))
+    }
+
+    /// Reads the backup with this number. Returns `None` if its index is missing or damaged.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn find(store: &dyn Store, key: &SeriesKey, number: u64) -> Result<Option<Self>, Error> {
+        let names = series::indexes(store, &key.series())?.into_iter();
+        let read = names.filter(|it| it.number == number).map(|it| Self::probe(store, key, it));
+        read.filter_map(Result::transpose)
+            .find(|it| !it.as_ref().is_ok_and(Self::is_partial))
+            .transpose()
+    }
+
+    /// As [`Self::read`], for an uploader. It also returns `None` if this one object is unreadable.
+    pub(crate) fn probe(
+        store: &dyn Store,
+        key: &SeriesKey,
+        name: IndexName,
+    ) -> Result<Option<Self>, Error> {
+        match read_probing(store, key, &name.key(key), || Self::read(store, key, name)) {
+            Err(Error::Unreadable(..)) => Ok(None),
+            result => result,
+        }
+    }
+
+    const fn is_partial(&self) -> bool {
+        matches!(self.kind, Kind::Partial)
+    }
+
+    pub(crate) fn is_extra(&self) -> bool {
+        self.base.as_ref().is_some_and(Base::is_extra)
     }
 
     /// Returns the time and the entry that the index at `path` claims, unless it is partial. Without its series' key,
@@ -273,8 +327,23 @@ impl IndexName {
     }
 }
 
+/// Parses authentic JSON with a key `version`.
+pub(crate) fn decode_versioned<T: DeserializeOwned>(
+    json: &[u8],
+    version_max: u32,
+) -> Result<Option<T>, Error> {
+    #[derive(Deserialize)]
+    struct Version {
+        version: u32,
+    }
+    if serde_json::from_slice(json).is_ok_and(|it: Version| it.version > version_max) {
+        return Err(Error::Newer);
+    }
+    Ok(serde_json::from_slice(json).ok())
+}
+
 /// Parses a name only in the spelling that is written, so that one name stands for one object.
-fn canonical<T: ToString>(text: &str, parsed: Option<T>) -> Result<T, &'static str> {
+pub(crate) fn canonical<T: ToString>(text: &str, parsed: Option<T>) -> Result<T, &'static str> {
     parsed.filter(|it| it.to_string() == text).ok_or("it is not the name of an object")
 }
 
@@ -328,4 +397,5 @@ macro_rules! serialized_as_text {
         }
     )*};
 }
+pub(crate) use serialized_as_text;
 serialized_as_text!(Id IndexName);

@@ -17,6 +17,8 @@ const PREFIX: &str = "AGE-SECRET-KEY-1";
 const BODY_CHARS: usize = 58;
 /// These bytes are part of the format.
 const MAC_LABEL: &[u8] = b"holdfast-offsite-index-v1";
+const TAIL_LABEL: &[u8] = b"holdfast-offsite-tail-v1";
+const CONFIG_LABEL: &[u8] = b"holdfast-offsite-config-v1";
 
 /// The key that restores the backups of one series: an X25519 identity of `age`.
 #[derive(Clone)]
@@ -121,6 +123,20 @@ impl SeriesKey {
 
     pub(crate) fn mac(&self) -> hmac::Key {
         hmac::Key::new(hmac::HMAC_SHA256, &self.mac_key)
+    }
+
+    pub(crate) fn tail_mac(&self) -> hmac::Key {
+        self.derived(TAIL_LABEL)
+    }
+
+    /// A digest of settings, from which the provider can guess none of their secrets.
+    #[must_use]
+    pub fn fingerprint(&self, settings: &[u8]) -> String {
+        hex::encode(hmac::sign(&self.derived(CONFIG_LABEL), settings))
+    }
+
+    fn derived(&self, label: &[u8]) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&self.mac(), label).as_ref())
     }
 }
 

@@ -3,9 +3,11 @@
 //! ```text
 //! PREFIX/SERIES/data/RANDOM.age           a piece, a part of a restore point, or the configuration
 //! PREFIX/SERIES/index/NUMBER-RANDOM.json  the objects of one backup, with an HMAC
+//! PREFIX/SERIES/tail/FIRST-LAST-….tail    consecutive log entries, with an HMAC
 //! ```
 //!
-//! A [`Round`] uploads one backup, and a [`Catalog`] finds the one to restore. Both block, and work on any [`Store`].
+//! A [`Round`] uploads one full backup, and a [`Shipper`] the log. A [`Catalog`] finds the backup to restore, and a
+//! [`Chain`] the entries after it. They all block, and work on any [`Store`].
 //!
 //! Invariants:
 //! - nodes never have the recovery key, and a restore trusts nothing that this key does not authenticate;
@@ -14,6 +16,7 @@
 
 mod bucket;
 mod catalog;
+mod chain;
 mod credentials;
 mod diagnosis;
 mod error;
@@ -22,7 +25,9 @@ mod key;
 mod location;
 mod round;
 mod series;
+mod shipper;
 mod store;
+mod tail;
 #[cfg(test)]
 mod tests;
 mod trial;
@@ -30,15 +35,25 @@ mod trial;
 pub use self::{
     bucket::{Bucket, Target},
     catalog::{Catalog, Choice},
+    chain::{Chain, Link},
     credentials::Credentials,
     error::OffsiteError as Error,
-    index::{Id, Index, IndexName, Kind, Object, Retained, StoredPiece},
+    index::{Base, Id, Index, IndexName, Kind, Object, Retained, StoredPiece},
     key::{RecoveryKey, SeriesKey},
     location::Location,
-    round::{Backup, Round, StateWriter},
+    round::{Backup, NEW_TAILS_MAX, Round, StateWriter},
+    shipper::{Log, Shipper, Standing},
     store::{Copy, Listed, Listing, Store},
+    tail::{Mark, Tail, TailHeader, TailName},
     trial::Trial,
 };
+
+/// The time of an entry in microseconds since 1970. Only commands have one.
+#[must_use]
+pub fn stamp_us(entry: &wal::Entry) -> Option<u64> {
+    let stamped = replication::split_stamp(&entry.payload);
+    stamped.filter(|_| entry.kind == wal::EntryKind::Command).map(|(stamp_us, _)| stamp_us)
+}
 
 fn fill_random(bytes: &mut [u8]) {
     getrandom::fill(bytes).expect("the system has a random number generator");

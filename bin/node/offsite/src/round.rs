@@ -7,6 +7,7 @@
 //! - a round reuses only the pieces of its predecessor, and uploads that have followed that predecessor;
 //! - it deletes only after its index is committed, and only what was listed before it began. A later round can
 //!   therefore need none of that, however long this one is paused;
+//! - a tail is deleted only if the oldest kept backup has all of its entries, or else the newest and there are too many;
 //! - nothing is deleted while a retained index is unreadable, or after a second writer was seen;
 //! - an object stays as long as a readable index has it, even one whose deletion was refused;
 //! - an outage or a download cap is never taken for damage, so it causes no second upload and drops no backup.
@@ -17,7 +18,8 @@ use std::{
 };
 
 use crate::{
-    Error, Id, Index, IndexName, Kind, Object, Retained, SeriesKey, Store, StoredPiece,
+    Base, Error, Id, Index, IndexName, Kind, Object, Retained, SeriesKey, Store, StoredPiece,
+    TailName,
     index::VERSION,
     series::{self, Series},
     store::read_confirmed,
@@ -30,9 +32,13 @@ pub(crate) const UNEXPLAINED_S: u64 = 24 * 3_600;
 /// A piece that cannot be read counts as damaged only while fewer than this are recorded. A link that breaks off large
 /// downloads would otherwise cause a full upload.
 pub(crate) const UNREADABLE_MAX: usize = 16;
-/// A rotation gives up on the indexes, or on the data, after this many refusals. It begins with the oldest, whose
+/// A rotation gives up on the indexes, the data or the tails after this many refusals. It begins with the oldest, whose
 /// retention locks expire first.
 pub(crate) const REFUSALS_MAX: usize = 100;
+/// A rotation leaves at most this many tails before the newest backup, so that a listing stays within its limit.
+pub(crate) const KEPT_TAILS_MAX: usize = 200_000;
+/// The tails that a setting may allow between two backups.
+pub const NEW_TAILS_MAX: u64 = 600_000;
 
 /// A round of one uploader.
 #[derive(Debug)]
@@ -59,6 +65,8 @@ pub struct Round {
 struct Known {
     /// The predecessor of each authentic index.
     indexes: BTreeMap<IndexName, Option<IndexName>>,
+    /// The last entry of each, and its [`Base::scheduled_us`].
+    entries: BTreeMap<IndexName, (u64, Option<u64>)>,
     /// The lowest and the highest number of an index that has the object.
     uses: BTreeMap<Id, (u64, u64)>,
 }
@@ -78,11 +86,31 @@ pub struct Backup {
     pub point: Vec<Object>,
     /// The node's configuration.
     pub config: Option<Object>,
+    /// The start of a replay, if its state is exact.
+    pub base: Option<Base>,
+}
+
+impl Backup {
+    /// A backup that has only pieces so far.
+    #[must_use]
+    pub const fn partial(time: i64, entry: u64, pieces: Vec<StoredPiece>) -> Self {
+        Self {
+            kind: Kind::Partial,
+            time,
+            entry,
+            pieces,
+            point: Vec::new(),
+            config: None,
+            base: None,
+        }
+    }
 }
 
 impl Known {
     fn add(&mut self, index: &Index) {
         self.indexes.insert(index.name, index.previous);
+        self.entries
+            .insert(index.name, (index.entry, index.base.as_ref().map(|it| it.scheduled_us)));
         for object in index.objects() {
             let number = index.name.number;
             let (first, last) = self.uses.entry(object.id).or_insert((number, number));
@@ -106,13 +134,7 @@ impl Round {
         let series = Series::list(store, key)?;
         // Some servers answer 403 for a missing object, so only listed ones are read.
         let read = |name: IndexName| {
-            if !series.indexes.contains(&name) {
-                return Ok(None);
-            }
-            match read_probing(store, key, &name.key(key), || Index::read(store, key, name)) {
-                Err(Error::Unreadable(..)) => Ok(None),
-                result => result,
-            }
+            if series.indexes.contains(&name) { Index::probe(store, key, name) } else { Ok(None) }
         };
         let older = series
             .indexes
@@ -131,6 +153,7 @@ impl Round {
 
         let mut known = earlier.map(|it| it.known.clone()).unwrap_or_default();
         known.indexes.retain(|name, _| series.indexes.contains(name) && !skipped.contains(name));
+        known.entries.retain(|name, _| known.indexes.contains_key(name));
         known.uses.retain(|id, _| series.data.contains_key(id));
         base.iter().for_each(|base| known.add(base));
         for &name in series.indexes.iter().filter(|it| !skipped.contains(it)) {
@@ -165,6 +188,12 @@ impl Round {
     pub fn number(&self) -> u64 {
         let highest = self.known.indexes.keys().chain(&self.previous).map(|it| it.number).max();
         highest.unwrap_or(0).saturating_add(1)
+    }
+
+    /// The time of the newest scheduled backup, if tails can follow it.
+    #[must_use]
+    pub fn scheduled_us(&self) -> Option<u64> {
+        self.known.entries.range(..=self.previous?).rev().find_map(|(_, (_, time_us))| *time_us)
     }
 
     /// The predecessor's pieces that are in the bucket and, as far as is known, whole.
@@ -237,7 +266,7 @@ impl Round {
         Object::write(store, &self.key, contents)
     }
 
-    /// Uploads the index. `keep` counts restorable backups, and `conflict` is that of the newest index in the log.
+    /// Uploads the index. `keep` counts restorable, scheduled backups, and `conflict` is that of the newest index in the log.
     ///
     /// # Errors
     /// The store fails.
@@ -248,14 +277,18 @@ impl Round {
         keep: usize,
         conflict: bool,
     ) -> Result<Index, Error> {
-        let Backup { kind, time, entry, pieces, point, config } = backup;
+        let Backup { kind, time, entry, pieces, point, config, base } = backup;
         let mut retained = Vec::new();
         if let Some(base) = &self.base {
             retained.extend(&base.retained);
-            retained.push(Retained { name: base.name, kind: base.kind });
+            retained.push(Retained { name: base.name, kind: base.kind, extra: base.is_extra() });
         }
         // They may become readable again, and would then look like those of another cluster.
-        retained.extend(self.skipped.iter().map(|&name| Retained { name, kind: Kind::Partial }));
+        retained.extend(self.skipped.iter().map(|&name| Retained {
+            name,
+            kind: Kind::Partial,
+            extra: false,
+        }));
         let oldest_skipped = self.skipped.first().map_or(0, |it| it.number);
         let mut index = Index {
             version: VERSION,
@@ -271,6 +304,7 @@ impl Round {
             pieces,
             point,
             config,
+            base,
         };
         index.conflict |= series::is_forked(&index, self.known.indexes.values().flatten().copied());
         if kind != Kind::Partial {
@@ -281,17 +315,18 @@ impl Round {
         Ok(index)
     }
 
-    /// Raises the floor to the oldest of `keep` backups. The newest complete one is retained in any case.
+    /// Raises the floor to the oldest of `keep` scheduled backups. The newest complete one is retained in any case.
     fn drop_surplus(&self, index: &mut Index, keep: usize) {
         let restorable = index.retained.iter().rev().filter(|it| it.kind != Kind::Partial);
         let mut readable = restorable.filter(|it| self.known.indexes.contains_key(&it.name));
         // An archived backup can be brought back, so an unreadable one goes only when `keep` others have replaced it.
         let is_unreadable = |it: &Retained| !self.known.indexes.contains_key(&it.name);
-        if readable.clone().count() + 1 < keep && index.retained.iter().any(is_unreadable) {
+        let scheduled = readable.clone().filter(|it| !it.extra);
+        let earlier = keep.saturating_sub((!index.is_extra()).into());
+        if scheduled.clone().count() < earlier && index.retained.iter().any(is_unreadable) {
             return;
         }
-        let oldest =
-            readable.clone().take(keep.saturating_sub(1)).last().map_or(index.name, |it| it.name);
+        let oldest = scheduled.take(earlier).last().map_or(index.name, |it| it.name);
         let spared = readable
             .find(|it| it.kind == Kind::Complete)
             .filter(|_| index.kind != Kind::Complete)
@@ -301,7 +336,7 @@ impl Round {
         index.floor = floor;
     }
 
-    /// Deletes the surplus indexes, and then the objects that no other needs. `index` must have been committed.
+    /// Deletes the surplus indexes, and then the objects and tails that no other needs. `index` must have been committed.
     ///
     /// # Errors
     /// The store fails, a retained index is unreadable, or some deletions were refused. The others are then done.
@@ -332,6 +367,10 @@ impl Round {
         }));
         unused.sort_by_key(|(_, listed)| Reverse(listed.age_s));
         deletion.run(unused, |(id, _)| id.key(&self.key))?;
+        let kept = self.known.entries.iter().filter(|(name, _)| name.number >= index.floor);
+        let oldest = kept.map(|(_, (entry, _))| *entry).min().unwrap_or(0);
+        let tails = surplus_tails(TailName::list(store, &self.key)?, oldest, index.entry);
+        deletion.run(tails, |it| it.key(&self.key))?;
         match deletion.refusal {
             // The credentials evidently may delete.
             Some(Error::NotDeletable) if deletion.has_deleted => Err(Error::Locked),
@@ -340,9 +379,17 @@ impl Round {
     }
 }
 
+/// The tails that may go, if the kept backups end at the entries from `oldest` to `newest`.
+pub(crate) fn surplus_tails(tails: BTreeSet<TailName>, oldest: u64, newest: u64) -> Vec<TailName> {
+    let excess = tails.len().saturating_sub(KEPT_TAILS_MAX);
+    let is_surplus =
+        |(at, it): &(usize, TailName)| it.last <= if *at < excess { newest } else { oldest };
+    tails.into_iter().enumerate().take_while(is_surplus).map(|(_, it)| it).collect()
+}
+
 /// Reads the object at `path`. Its control is a new object, which a later rotation deletes: a listing would also work
 /// under a download cap, or without the permission to read.
-fn read_probing<T>(
+pub(crate) fn read_probing<T>(
     store: &dyn Store,
     key: &SeriesKey,
     path: &str,

@@ -1,6 +1,7 @@
 //! Rounds on a store in memory, with a model of the log. A piece is one letter, so a backup is a word.
 
 mod faults;
+mod tails;
 
 use std::{
     assert_matches,
@@ -154,8 +155,15 @@ impl Leader {
             });
         }
         log.entry += 1;
-        let backup =
-            Backup { kind, time: 0, entry: log.entry, pieces, point: Vec::new(), config: None };
+        let backup = Backup {
+            kind,
+            time: 0,
+            entry: log.entry,
+            pieces,
+            point: Vec::new(),
+            config: None,
+            base: None,
+        };
         round.publish(store, backup, KEEP, log.conflict)
     }
 

@@ -9,7 +9,7 @@ use crate::{
 };
 
 impl Memory {
-    fn spoil(&self, name: impl ToString) {
+    pub(super) fn spoil(&self, name: impl ToString) {
         self.unreadable.borrow_mut().push(name.to_string());
     }
 
@@ -147,8 +147,15 @@ fn a_rotation_stops_asking_after_many_refusals() {
 fn the_newest_series_is_found_by_its_indexes_whatever_the_stores_times_are() {
     let (store, new) = (Memory::default(), RecoveryKey::generate().series_key());
     let publish = |key: &SeriesKey, kind, time| {
-        let backup =
-            Backup { kind, time, entry: 1, pieces: Vec::new(), point: Vec::new(), config: None };
+        let backup = Backup {
+            kind,
+            time,
+            entry: 1,
+            pieces: Vec::new(),
+            point: Vec::new(),
+            config: None,
+            base: None,
+        };
         Round::begin(&store, key, None, None).unwrap().publish(&store, backup, KEEP, false).unwrap()
     };
     let asks = |key| Catalog::read(&store, key, false).unwrap().select(None).is_err();
