@@ -8,7 +8,7 @@ use super::sources;
 const LAYERS: [&[&str]; 11] = [
     &["lib", "test_log"],
     &["service"],
-    &["monitor", "search"],
+    &["monitor", "offsite_replay", "search"],
     &["fold", "presence"],
     &["history", "wording"],
     &["metrics"],

@@ -107,6 +107,11 @@ impl Fold {
         self.progress().applied
     }
 
+    /// The epoch that covers an applied entry. This may block.
+    pub(crate) fn epoch_at(&self, index: u64) -> Option<replication::EpochId> {
+        self.applier.epoch_at(index)
+    }
+
     /// Locks the state for reading.
     pub(crate) fn state(&self) -> StateGuard<'_> {
         StateGuard(self.applier.state())

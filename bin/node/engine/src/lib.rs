@@ -13,6 +13,7 @@ pub mod joining;
 pub mod markdown;
 pub mod metrics;
 pub mod monitor;
+pub mod offsite_replay;
 pub mod offsite_target;
 pub mod peers;
 pub mod presence;

@@ -10,6 +10,9 @@ use crate::seal::{Purpose, SealError, SealKey};
 /// The directory in which an off-site restore point expects its pieces.
 pub const PIECES_DIR: &str = "pieces";
 
+/// The usual [`SealedTarget::lag_s`].
+pub const LAG_S_DEFAULT: u64 = 60;
+
 /// A bucket, and the keys that write one series in it.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct SealedTarget {
@@ -17,6 +20,16 @@ pub struct SealedTarget {
     pub bucket: Target,
     /// The keys.
     pub key: SeriesKey,
+    /// The time for which a change may wait for its upload. It is here because the log's own setting has a frozen form.
+    #[serde(default = "lag_s_default")]
+    pub lag_s: u64,
+    /// Whether the first backup with this setting counts towards those that are kept.
+    #[serde(default)]
+    pub replaces_oldest: bool,
+}
+
+const fn lag_s_default() -> u64 {
+    LAG_S_DEFAULT
 }
 
 impl SealedTarget {

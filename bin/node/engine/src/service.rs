@@ -92,7 +92,7 @@ pub use self::{
     },
     submit::SubmitError,
     system::SystemError,
-    workers::{DutyOptions, OffsiteHost},
+    workers::{DutyOptions, OffsiteConfig, OffsiteHost},
 };
 use self::{
     admission::{rate_limit::FixedWindows, upload_pacing},
@@ -341,7 +341,9 @@ impl Service {
         metrics.fold.set_state_size(stats, &files);
         self.backup_status().iter().for_each(|status| metrics.jobs.sample_backup(status));
         self.acme_status().iter().for_each(|status| metrics.jobs.sample_acme(status));
-        metrics.findings.sample(&self.cluster().findings);
+        let view = self.cluster();
+        metrics.jobs.sample_offsite(view.offsite.as_ref());
+        metrics.findings.sample(&view.findings);
         metrics.text()
     }
 }

@@ -1,4 +1,4 @@
-//! Background jobs: retention, scheduled backups and ACME issuance. An unused job's gauges are 0.
+//! Background jobs: retention, local and off-site backups, and ACME issuance. An unused job's gauges are 0.
 
 use chat::limits::SECOND_US;
 use prometheus_client::registry::{Registry, Unit};
@@ -6,7 +6,7 @@ use prometheus_client::registry::{Registry, Unit};
 use super::{IntGauge, bytes, gauge};
 use crate::{
     clock::utc::from_rfc3339,
-    peers::{acme::AcmeStatus, backup::BackupStatus},
+    peers::{acme::AcmeStatus, backup::BackupStatus, offsite::OffsiteStatus},
 };
 
 /// Gauges that mirror the jobs' status.
@@ -15,6 +15,7 @@ pub(crate) struct Jobs {
     pub(crate) retention_overdue: IntGauge,
     backup_interval: IntGauge,
     backup_last_success: IntGauge,
+    offsite_age: IntGauge,
     backup_size: IntGauge,
     backup_failures: IntGauge,
     backup_broken_points: IntGauge,
@@ -43,6 +44,10 @@ impl Jobs {
             backup_last_success: seconds(
                 "backup_last_success_timestamp",
                 "Unix time of the newest verified scheduled backup; 0 if there is none",
+            ),
+            offsite_age: seconds(
+                "offsite_age",
+                "Age of the oldest change that a restore from the bucket would lack; 0 if there is none, or no backup",
             ),
             backup_size: bytes(registry, "backup_size", "Size of the newest scheduled backup"),
             backup_failures: gauge(
@@ -85,6 +90,10 @@ impl Jobs {
         self.backup_size.set(status.size_bytes.unwrap_or(0));
         self.backup_failures.set(status.failures.into());
         self.backup_broken_points.set(status.broken_points.len() as u64);
+    }
+
+    pub(crate) fn sample_offsite(&self, status: Option<&OffsiteStatus>) {
+        self.offsite_age.set(status.and_then(|it| it.age_s).unwrap_or(0));
     }
 
     pub(crate) fn sample_acme(&self, status: &AcmeStatus) {

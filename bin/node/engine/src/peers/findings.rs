@@ -115,6 +115,7 @@ codes! {
     OffsitePending "offsite_pending" Notice "offsite";
     OffsiteFailed "offsite_failed" Serious "offsite";
     OffsiteOverdue "offsite_overdue" Serious "offsite";
+    OffsiteBehind "offsite_behind" Serious "offsite";
     OffsiteDamaged "offsite_damaged" Serious "offsite";
     OffsiteConflict "offsite_conflict" Serious "offsite";
     OffsiteNotDeleting "offsite_not_deleting" Warning "offsite";

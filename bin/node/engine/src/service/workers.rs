@@ -27,7 +27,7 @@ use tokio::{
 };
 
 use self::runner::{Sender, joined, run};
-pub use self::scheduled_backup::OffsiteHost;
+pub use self::scheduled_backup::{OffsiteConfig, OffsiteHost};
 use crate::{clock::repeat, service::Service};
 
 /// The settings of the duties. A duty whose delay is `None` does not run.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::NodeFinding;
+use crate::peers::offsite::Shipping;
 
 /// The time between a node's packets. Each is complete, so any may be lost.
 pub const INTERVAL: Duration = Duration::from_secs(5);
@@ -28,11 +29,17 @@ pub(crate) struct HostReport {
     /// The id of the key of the checksums.
     pub(crate) seal_key: Option<String>,
     pub(crate) checksums: BTreeMap<String, String>,
+    /// Only the leader has this.
+    pub(crate) shipping: Option<Shipping>,
 }
 
 /// The newest report of each node.
 #[derive(Debug, Default)]
-pub(crate) struct HostReports(BTreeMap<u64, (HostReport, Instant)>);
+pub(crate) struct HostReports {
+    by_node: BTreeMap<u64, (HostReport, Instant)>,
+    /// The newest report of any leader. It bridges a failover.
+    shipping: Option<(Shipping, Instant)>,
+}
 
 impl HostReport {
     pub(crate) fn encode(mut self) -> Bytes {
@@ -46,13 +53,18 @@ impl HostReports {
     pub(crate) fn receive(&mut self, packet: &[u8], now: Instant) {
         let report = packet.strip_prefix(&[MARKER]).map(serde_json::from_slice::<HostReport>);
         let Some(Ok(report)) = report else { return };
-        self.0.retain(|node, (_, at)| *node != report.node && now < *at + VALID_FOR);
-        if self.0.len() < replication::MEMBERS_MAX {
-            self.0.insert(report.node, (report, now));
+        self.shipping = report.shipping.map(|it| (it, now)).or(self.shipping);
+        self.by_node.retain(|node, (_, at)| *node != report.node && now < *at + VALID_FOR);
+        if self.by_node.len() < replication::MEMBERS_MAX {
+            self.by_node.insert(report.node, (report, now));
         }
     }
 
+    pub(crate) fn shipping(&self, now: Instant) -> Option<Shipping> {
+        self.shipping.filter(|(_, at)| now < *at + VALID_FOR).map(|(shipping, _)| shipping)
+    }
+
     pub(crate) fn get(&self, node: u64, now: Instant) -> Option<&HostReport> {
-        self.0.get(&node).filter(|(_, at)| now < *at + VALID_FOR).map(|(report, _)| report)
+        self.by_node.get(&node).filter(|(_, at)| now < *at + VALID_FOR).map(|(report, _)| report)
     }
 }

@@ -13,6 +13,9 @@ use crate::{
     units::{format_duration, format_size},
 };
 
+/// The off-site copy is behind once it is this many times as old as the lag allows.
+const BEHIND_FACTOR: u64 = 5;
+
 /// `is_exposed` is true if they could be turned on, and this node's backups would be lost with its data.
 pub(crate) fn of_cluster(record: &Offsite, is_exposed: bool, now_us: u64) -> Vec<NodeFinding> {
     let finding = match &record.mode {
@@ -33,7 +36,7 @@ pub(crate) fn of_cluster(record: &Offsite, is_exposed: bool, now_us: u64) -> Vec
 fn of_series(record: &Offsite, now_us: u64) -> Vec<NodeFinding> {
     let (series, mut found) = (&record.series, Vec::new());
     if is_overdue(record, now_us) {
-        let detail = match OffsiteStatus::of(record).and_then(|it| it.last_success) {
+        let detail = match OffsiteStatus::of(record, None, now_us).and_then(|it| it.last_success) {
             Some(time) => format!("there is no off-site backup since {time}"),
             None => "the first off-site backup makes no progress".to_owned(),
         };
@@ -106,6 +109,7 @@ pub(crate) fn of_leader(
                 .finding(detail, Advice::wait("the upload continues after any restart")),
         );
     }
+    found.extend(behind(uploading, now_us));
     found.extend(uploading.not_deleting.as_ref().map(|error| {
         let detail = format!(
             "some old off-site backups are not deleted, so deleted messages stay in the bucket: {error}"
@@ -124,6 +128,32 @@ pub(crate) fn of_leader(
         found.push(Code::OffsiteOtherSeries.finding(detail, Action::Other(fix).on(On::Anywhere)));
     }
     found.into_iter().map(|it| it.on(id)).collect()
+}
+
+fn behind(uploading: &Uploading, now_us: u64) -> Option<NodeFinding> {
+    let shipping = uploading.shipping?;
+    let age_s = Some(shipping.age_s(now_us)).filter(|it| it / BEHIND_FACTOR >= shipping.lag_s)?;
+    let (cause, wait, fix) = match &uploading.tail_error {
+        Some(error) => (
+            error.as_str(),
+            "the leader keeps retrying, and then catches up",
+            Advice::from("correct that cause").then(site().change_offsite("")),
+        ),
+        None if uploading.has_gap => (
+            "a part of the log is not in the bucket",
+            "the leader takes a full backup within an hour",
+            site().change_offsite(""),
+        ),
+        None => (
+            "the bucket responds slowly, or the team writes faster than the leader uploads",
+            "the leader catches up after an outage, a large upload or an import",
+            Advice::from("see whether the limit for uploads is too low")
+                .then(site().change_offsite("")),
+        ),
+    };
+    let detail =
+        format!("the off-site copy lacks changes of up to {} ago: {cause}", format_duration(age_s));
+    Some(Code::OffsiteBehind.finding(detail, Advice::wait(wait).or(When::Lasts, fix)))
 }
 
 /// The size of the remaining entries is not known before they are read.
@@ -165,6 +195,19 @@ mod tests {
         assert_eq!(codes(&on(first.clone()), 710), ["offsite_overdue"]);
         let point = Point { number: 1, revision: 1, time_us: 0, bytes: 1, repaired_pieces: 0 };
         assert_eq!(codes(&on(Series { point: Some(point), ..first }), 600), ["offsite_overdue"]);
+    }
+
+    #[test]
+    fn the_copy_is_behind_only_while_a_change_has_waited_for_long() {
+        let detail = |pending_since_us, tail_error: Option<&str>, now_s| {
+            let shipping = Some(crate::peers::offsite::Shipping { lag_s: 60, pending_since_us });
+            let tail_error = tail_error.map(str::to_owned);
+            let uploading = Uploading { shipping, tail_error, ..Uploading::default() };
+            behind(&uploading, now_s * SECOND_US).map(|it| it.detail)
+        };
+        assert_eq!([detail(None, None, 86_400), detail(Some(0), Some("down"), 299)], [None, None]);
+        assert!(detail(Some(0), Some("down"), 300).unwrap().ends_with("up to 5 min ago: down"));
+        assert!(detail(Some(0), None, 300).unwrap().contains("writes faster"));
     }
 
     #[test]

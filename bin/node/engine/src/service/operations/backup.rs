@@ -126,6 +126,19 @@ impl Service {
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
     pub(crate) fn backup(&self, with_files: bool) -> Result<Backup, ReadError> {
         let selection = if with_files { BodySelection::All } else { BodySelection::WithoutFiles };
+        self.snapshot(selection, chat::State::without_sessions)
+    }
+
+    /// As [`Self::backup`], but with the state on which the log can be replayed.
+    pub(crate) fn exact_backup(&self) -> Result<Backup, ReadError> {
+        self.snapshot(BodySelection::All, |state| state)
+    }
+
+    fn snapshot(
+        &self,
+        selection: BodySelection,
+        prepare: fn(chat::State) -> chat::State,
+    ) -> Result<Backup, ReadError> {
         let snapshot = self.inner.fold.bodies_after(&self.inner.store, 0, selection);
         let (state, bodies) = snapshot.map_err(|error| ReadError::Log(chain(&error)))?;
         let head = Head {
@@ -137,7 +150,7 @@ impl Service {
         };
         let core = self.inner.core.borrow().clone();
         let settings = Some(core.config.settings);
-        let state = state.without_sessions();
+        let state = prepare(state);
         let entries = Entries::new(
             bodies,
             state.clone(),

@@ -19,7 +19,7 @@ use crate::{
     clock::host_us,
     peers::{
         findings::{Code, NodeFinding, cluster, drift, exchange::HostReports, host, offsite},
-        offsite::Uploading,
+        offsite::{OffsiteStatus, Shipping, Uploading},
     },
     program_name::PROGRAM,
     service::{Caller, ClusterView, ReadError, RequestContext, Service, ServiceError},
@@ -161,6 +161,20 @@ impl Service {
             }));
         }
         found
+    }
+
+    pub(super) fn offsite_status(&self) -> Option<OffsiteStatus> {
+        let shipping = self.own_shipping().or_else(|| self.reported_shipping());
+        OffsiteStatus::of(&self.offsite(), shipping, self.inner.clock.cluster_time_us())
+    }
+
+    pub(crate) fn reported_shipping(&self) -> Option<Shipping> {
+        self.checks().reports.shipping(Instant::now())
+    }
+
+    fn own_shipping(&self) -> Option<Shipping> {
+        let uploading = Arc::clone(&self.checks().uploading);
+        uploading.lock().unwrap_or_else(PoisonError::into_inner).shipping
     }
 
     fn offsite_findings(&self, view: &ClusterView, now_us: u64) -> Vec<NodeFinding> {

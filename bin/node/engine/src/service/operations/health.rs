@@ -9,10 +9,7 @@ use replicated_log::{node::corruption, peers::links::Cause};
 use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
-    peers::{
-        ClusterView, certificate::PublicCertificate, cluster_status, offsite::OffsiteStatus,
-        timeline::TimelineEvent,
-    },
+    peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
     seal::key_name,
     service::{RequestContext, Service, ServiceError, error::Kind},
     site::site,
@@ -64,7 +61,7 @@ impl Service {
             seal_keys,
             retention_overdue_h: (overdue_h > 0).then_some(overdue_h),
             backup: self.backup_status().clone(),
-            offsite: OffsiteStatus::of(&self.offsite()),
+            offsite: self.offsite_status(),
             timeline_tag: self.inner.timeline.tag(),
             ..view
         }

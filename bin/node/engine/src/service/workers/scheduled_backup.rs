@@ -32,7 +32,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-pub use self::offsite::OffsiteHost;
+pub use self::offsite::{OffsiteConfig, OffsiteHost};
 use self::{
     directory::{BackupFile, Directory, cluster_prefix, shares_space},
     former::Team,

@@ -48,6 +48,7 @@ impl Service {
                 findings,
                 seal_key: key.as_ref().map(|key| key_name(&key.id())),
                 checksums: key.map(|key| settings.checksums(&key)).unwrap_or_default(),
+                shipping: self.own_shipping(),
             };
             let packet = report.encode();
             self.receive_findings(&packet);

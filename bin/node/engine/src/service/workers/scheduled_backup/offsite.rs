@@ -3,12 +3,13 @@
 //! Invariants:
 //! - the schedule continues from the log, so a failover causes no additional backup, and repeats at most one round;
 //! - nothing is deleted before the round's index is committed;
-//! - all requests to the bucket are on a thread of low priority, which ends with the leadership or the setting.
+//! - all requests to the bucket are on threads of low priority, which end with the leadership or the setting.
 
+mod shipping;
 mod upload;
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -17,7 +18,7 @@ use chat::{
     limits::SECOND_US,
     offsite::{DAMAGED_MAX, Offsite, OffsiteStep, Setting, Upload},
 };
-use offsite::{Bucket, Id, Index, IndexName, Kind, Round};
+use offsite::{Bucket, Id, Index, IndexName, Kind, Round, Shipper};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -39,8 +40,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub struct OffsiteHost {
     /// The settings of `[outbound]`.
     pub outbound: outbound::Options,
-    /// Returns the node's configuration with its files, as a backup has it.
-    pub read_config: Arc<dyn Fn() -> Result<Vec<u8>, FileError> + Send + Sync>,
+    /// Returns the node's configuration with its files.
+    pub read_config: Arc<dyn Fn() -> Result<OffsiteConfig, FileError> + Send + Sync>,
+}
+
+/// A node's configuration with its files.
+#[expect(missing_debug_implementations, reason = "it holds secrets")]
+pub struct OffsiteConfig {
+    /// All of it, as a backup has it.
+    pub saved: Vec<u8>,
+    /// The part that is the same on all nodes. A change of it starts a backup.
+    pub shared: Vec<u8>,
 }
 
 /// The uploads of one leader with one setting.
@@ -50,6 +60,14 @@ struct Uploader {
     setting: Setting,
     /// The present round, or else the last one.
     round: Mutex<Option<Round>>,
+    ships_log: bool,
+    shipper: OnceLock<Shipper>,
+    /// See [`Service::inherited_us`].
+    inherited_us: Option<u64>,
+    /// Whether the shipper has found the end of the tails in the bucket.
+    has_resumed: AtomicBool,
+    /// A tail holds this during its upload, and a backup waits for it before each object.
+    uplink: Mutex<()>,
 }
 
 impl Service {
@@ -63,16 +81,30 @@ impl Service {
             loop {
                 let record = self.offsite();
                 if let Some(setting) = record.setting().filter(|_| self.is_leader()).cloned() {
-                    let (host, revision) = (host.clone(), record.revision);
-                    let uploader =
-                        Arc::new(Uploader { host, revision, setting, round: Mutex::default() });
+                    let (revision, ships_log) = (record.revision, self.ships_log());
+                    let uploader = Arc::new(Uploader {
+                        host: host.clone(),
+                        revision,
+                        setting,
+                        round: Mutex::default(),
+                        ships_log,
+                        shipper: OnceLock::new(),
+                        inherited_us: self.inherited_us(),
+                        has_resumed: AtomicBool::new(false),
+                        uplink: Mutex::default(),
+                    });
+                    let run = async {
+                        tokio::join!(self.run_uploads(&uploader), self.ship_log(&uploader))
+                    };
                     let is_outdated = async {
-                        while self.is_leader() && self.offsite().revision == revision {
+                        while self.is_leader()
+                            && (self.offsite().revision, self.ships_log()) == (revision, ships_log)
+                        {
                             sleep(POLL_INTERVAL).await;
                         }
                     };
                     tokio::select! {
-                        () = self.run_uploads(&uploader) => {}
+                        _ = run => {}
                         () = is_outdated => {}
                     }
                     // The thread may outlive this, and keeps the old value to itself.
@@ -94,6 +126,7 @@ impl Service {
         let age_us =
             point.map_or(u64::MAX, |it| self.inner.clock.cluster_time_us().abs_diff(it.time_us));
         let (mut delay, mut failures) = (every.saturating_sub(Duration::from_micros(age_us)), 0);
+        let (mut last_extra, mut is_retrying) = (None, false);
         loop {
             let point = self.offsite().series.point.filter(|_| failures == 0);
             let age_s = || {
@@ -101,7 +134,10 @@ impl Service {
                     self.inner.clock.cluster_time_us().saturating_sub(it.time_us) / SECOND_US
                 })
             };
-            wait_until_due(Instant::now() + delay, every, age_s).await;
+            tokio::select! {
+                () = wait_until_due(Instant::now() + delay, every, age_s) => {}
+                () = self.wait_for_extra(uploader, &mut last_extra), if !is_retrying => {}
+            }
             let started = Instant::now();
             let result = self.run_round(uploader).await;
             let failure = result.as_ref().err().map(|error| UploadFailure {
@@ -117,13 +153,13 @@ impl Service {
             }
             uploading.failure = failure;
             failures = if result.is_ok() { 0 } else { u32::saturating_add(failures, 1) };
-            delay = match result {
-                Ok(Kind::Partial) => Duration::ZERO,
+            (delay, is_retrying) = match result {
+                Ok(Kind::Partial) => (Duration::ZERO, false),
                 // An early retry would only upload the same again.
                 Ok(_) | Err(ScheduledError::Incomplete(_) | ScheduledError::FailedCheck(_)) => {
-                    every.saturating_sub(started.elapsed())
+                    (every.saturating_sub(started.elapsed()), false)
                 }
-                Err(_) => retry_delay(every, failures),
+                Err(_) => (retry_delay(every, failures), true),
             };
         }
     }
@@ -149,6 +185,8 @@ impl Service {
             uploader: Arc::clone(uploader),
             target: target.clone(),
             has_conflict: record.series.has_conflict,
+            replaces_oldest: target.replaces_oldest
+                && record.series.point.is_none_or(|it| it.revision != revision),
             uploading: Arc::clone(&uploading),
         };
         let upload::Uploaded { index, time_us, broken_pieces, problem } =
@@ -225,6 +263,7 @@ impl Uploader {
         .await
     }
 
+    /// Makes a committed backup the base of the tails, and deletes what is surplus now.
     async fn rotate(
         self: &Arc<Self>,
         target: SealedTarget,
@@ -232,6 +271,9 @@ impl Uploader {
     ) -> Result<(), ScheduledError> {
         let this = Arc::clone(self);
         on_thread(move |is_cancelled| {
+            if let Some((shipper, base)) = this.shipper.get().zip(index.base.clone()) {
+                shipper.set_base(base);
+            }
             lower_priority();
             let bucket = this.bucket(&target, is_cancelled)?;
             Ok(lock(&this.round).iter().try_for_each(|round| round.rotate(&bucket, &index))?)

@@ -5,12 +5,12 @@
 
 use std::{
     collections::BTreeMap,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use offsite::{Backup, Bucket, Index, Kind, Round, StateWriter, StoredPiece};
+use offsite::{Backup, Base, Bucket, Index, Kind, Log as _, Mark, Round, StateWriter, StoredPiece};
 
 use super::{
     super::{
@@ -18,12 +18,16 @@ use super::{
         packing::{self, Destination},
     },
     SharedUploading, Uploader, lock, seconds,
+    shipping::scheduled_us,
 };
 use crate::{
     backup::{Piece, PieceList, Verdict, Writer},
     offsite_target::{PIECES_DIR, SealedTarget},
     peers::offsite::{Progress, ROUND_TIME},
-    service::{Service, operations::backup::BackupData},
+    service::{
+        Service,
+        operations::backup::{Backup as Snapshot, BackupData},
+    },
 };
 
 /// A round that takes longer shows its progress, and updates it this often.
@@ -34,6 +38,8 @@ pub(super) struct Job {
     pub(super) uploader: Arc<Uploader>,
     pub(super) target: SealedTarget,
     pub(super) has_conflict: bool,
+    /// Whether this backup counts as a scheduled one, however early it is.
+    pub(super) replaces_oldest: bool,
     pub(super) uploading: SharedUploading,
 }
 
@@ -47,9 +53,21 @@ pub(super) struct Uploaded {
 }
 
 impl Job {
+    /// Returns the snapshot, with the mark of its last entry if tails are to follow it.
+    fn snapshot(&self) -> Result<(Snapshot, Option<Mark>), ScheduledError> {
+        let Self { service, uploader, target, .. } = self;
+        if !uploader.ships_log {
+            return Ok((service.backup(true).map_err(ScheduledError::Snapshot)?, None));
+        }
+        uploader.shipper(service, target)?;
+        let backup = service.exact_backup().map_err(ScheduledError::Snapshot)?;
+        let mark = service.mark(backup.index()).ok_or(ScheduledError::Interrupted)?;
+        Ok((backup, Some(mark)))
+    }
+
     pub(super) fn run(self, is_cancelled: &dyn Fn() -> bool) -> Result<Uploaded, ScheduledError> {
-        let Self { service, uploader, target, has_conflict, uploading } = self;
-        let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
+        let (backup, mark) = self.snapshot()?;
+        let Self { service, uploader, target, has_conflict, replaces_oldest, uploading } = self;
         let (check, time_us) =
             (service.backup_check(&backup), service.inner.clock.cluster_time_us());
         let BackupData { head, settings, state, mut entries } = backup.data;
@@ -66,6 +84,7 @@ impl Job {
         let mut output = Output {
             round,
             bucket: &bucket,
+            uplink: &uploader.uplink,
             stored,
             uploading,
             entries: head.entries,
@@ -80,29 +99,34 @@ impl Job {
         let (Output { round, stored, .. }, loss) = (output, entries.loss());
         drop(entries);
 
-        let mut backup = Backup {
-            kind: Kind::Partial,
-            time: seconds(time_us),
-            entry: head.index,
-            pieces: stored.into_values().map(|it| it.1).collect(),
-            point: Vec::new(),
-            config: None,
-        };
+        let pieces = stored.into_values().map(|it| it.1).collect();
+        let mut backup = Backup::partial(seconds(time_us), head.index, pieces);
         let problem = match list.map(|list| (list, check())) {
             None => None,
             Some((_, Verdict::Failed(error))) => Some(ScheduledError::FailedCheck(error)),
             Some((list, Verdict::Loads | Verdict::Unchecked)) => {
-                backup.config = Some(round.add_object(
-                    &bucket,
-                    &(uploader.host.read_config)().map_err(ScheduledError::Config)?,
-                )?);
-                let mut parts = StateWriter::new(round, &bucket);
+                let config = (uploader.host.read_config)().map_err(ScheduledError::Config)?;
+                backup.config = Some(round.add_object(&bucket, &config.saved)?);
+                let former = round.scheduled_us().filter(|_| !replaces_oldest);
+                backup.base = mark.map(|mark| Base {
+                    mark,
+                    time_us,
+                    scheduled_us: scheduled_us(former, time_us, uploader.setting.every_s),
+                    config: target.key.fingerprint(&config.shared),
+                });
+                let (mut parts, level) =
+                    (StateWriter::new(round, &bucket), mark.map(|_| state.level()));
+                let send = |bytes: Vec<u8>| {
+                    drop(lock(&uploader.uplink));
+                    parts.write(&bytes)
+                };
                 Writer::point(
                     &head,
                     settings,
+                    level,
                     &list,
-                    |mut out| state.write_checkpoint(&mut out),
-                    |it| parts.write(&it),
+                    |mut it| state.write_checkpoint(&mut it),
+                    send,
                 )?;
                 backup.point = parts.finish()?;
                 backup.kind = if loss.is_some() { Kind::Incomplete } else { Kind::Complete };
@@ -134,6 +158,7 @@ fn reusable(round: &Round, live: &wal::IndexSet, store: &wal::Store) -> Pieces {
 struct Output<'a> {
     round: &'a mut Round,
     bucket: &'a Bucket<'a>,
+    uplink: &'a Mutex<()>,
     stored: Pieces,
     uploading: SharedUploading,
     /// The number of live entries.
@@ -155,6 +180,7 @@ impl Destination for Output<'_> {
             return Err(ScheduledError::RoundIsOver);
         }
         let placeholders = packing::has_placeholder(bytes) != Some(false);
+        drop(lock(self.uplink));
         let stored = self.round.add_piece(self.bucket, &piece.encode(), bytes, placeholders)?;
         self.stored.insert(piece.first, (*piece, stored));
         self.sent += piece.bytes;
