@@ -96,15 +96,21 @@ impl SeaweedFs {
         output.status.success().then_some(output.stdout)
     }
 
+    fn keys(&self) -> Vec<String> {
+        let listing = String::from_utf8(self.curl(&[], "backups?list-type=2").unwrap()).unwrap();
+        let keys = listing.split("<Key>").skip(1).map(|it| it.split_once('<').unwrap().0);
+        keys.filter(|it| !it.ends_with('/')).map(str::to_owned).collect()
+    }
+
+    /// The last entry in any tail.
+    fn tails_end(&self) -> u64 {
+        let last = |key: &String| key.split_once("/tail/")?.1.split('-').nth(1)?.parse().ok();
+        self.keys().iter().filter_map(last).max().unwrap_or(0)
+    }
+
     /// Copies the bucket into a directory, as `rclone` would.
     fn copy(&self, to: &Path) {
-        let listing = String::from_utf8(self.curl(&[], "backups?list-type=2").unwrap()).unwrap();
-        for key in listing
-            .split("<Key>")
-            .skip(1)
-            .map(|it| it.split_once('<').unwrap().0)
-            .filter(|it| !it.ends_with('/'))
-        {
+        for key in &self.keys() {
             fs::create_dir_all(to.join(key).parent().unwrap()).unwrap();
             let path = format!("backups/{}", key.replace(' ', "%20").replace('+', "%2B"));
             fs::write(to.join(key), self.curl(&[], &path).unwrap()).unwrap();
@@ -171,16 +177,16 @@ async fn a_team_comes_back_from_seaweedfs_with_its_files_second_factors_and_mail
     let uploader = Uploader::new(&old, &old.ids(), &owner.token().unwrap());
     let file_id = uploader.send(&file).await;
     uploader.post("#general", "the plan", &[&file_id]).await;
-    send(&owner, "before the fire").await;
-    let history = full_history(&owner, &general()).await;
+    send(&owner, "before the backup").await;
     confirm_address(&owner, &relay).await;
     let seed = owner.begin_totp(Some(PASSWORD), None).await.unwrap().secret.expose().to_owned();
     let used_code = totp_code(&seed);
     owner.confirm_totp(&used_code).await.unwrap();
 
     let (url, dir) = (format!("{}/backups/our chat+1", s3.endpoint), old.node_dir(2));
-    let on =
-        |url: &str| run(s3.node(&["offsite", "on", url, "--rate", "1Gbit"]).arg("--dir").arg(&dir));
+    let on = |url: &str| {
+        run(s3.node(&["offsite", "on", url, "--rate=1Gbit", "--lag=1s"]).arg("--dir").arg(&dir))
+    };
     for (credentials, url, cause) in [
         (CREDENTIALS.replace("+1", "+2"), &url, "the secret access key does not belong"),
         (CREDENTIALS.replace("TESTKEY", "OTHER"), &url, "does not know this access key"),
@@ -197,6 +203,9 @@ async fn a_team_comes_back_from_seaweedfs_with_its_files_second_factors_and_mail
     let (code, text) = on(&url);
     assert_eq!(code, Some(0), "{text}");
     relay.wait_for(ADDRESS, "now go to").await;
+    let last = send(&owner, "before the fire").await.id;
+    eventually("the log is shipped", async || s3.tails_end() >= last).await;
+    let history = full_history(&owner, &general()).await;
     drop(old);
 
     restore_with_standard_tools(&s3);
@@ -222,17 +231,8 @@ async fn a_team_comes_back_from_seaweedfs_with_its_files_second_factors_and_mail
     relay.wait_for("after@example.org", "").await;
 
     let mut on = Command::new(PROGRAMS.node);
-    on.args([
-        "offsite",
-        "on",
-        &url,
-        "--rate",
-        "1Gbit",
-        "--credentials-file",
-        &credentials,
-        "--key-file",
-        "second.key",
-    ]);
+    on.args(["offsite", "on", &url, "--rate=1Gbit", "--key-file=second.key"]);
+    on.args(["--credentials-file", &credentials]);
     assert_eq!(run(on.arg("--dir").arg(new.node_dir(1)).current_dir(s3.dir.path())).0, Some(0));
     let (_, text) = run(&mut s3.node(&["offsite", "fetch", &url, "--list"]));
     assert!(text.contains("newer backups that belong to another recovery key"), "{text}");

@@ -1,6 +1,7 @@
 //! Off-site backups on real nodes, against a mock of S3.
 
 mod providers;
+mod shipping;
 
 use std::{
     fs,
@@ -157,15 +158,15 @@ async fn deleted_text_leaves_the_bucket_and_damage_is_skipped_and_repaired() {
     a.turn_on(&s3, "--keep 2").await;
     let first = data_keys(&s3);
     owner.delete(regretted.id).await.unwrap();
-    a.turn_on(&s3, "").await;
+    a.turn_on(&s3, "--replace-oldest").await;
     s3.set_fault(|it| (it.verb == "DELETE").then(|| Reply::error(403, "AccessDenied", "")));
-    a.turn_on(&s3, "").await;
+    a.turn_on(&s3, "--replace-oldest").await;
     finds(&owner, &["offsite_not_deleting"]).await;
     assert_eq!(a.fetch(&format!("{url} --list")).1.matches(" UTC").count(), 3);
 
     s3.set_fault(|_| None);
     let before = data_keys(&s3);
-    a.turn_on(&s3, "").await;
+    a.turn_on(&s3, "--replace-oldest").await;
     eventually("the first backup is gone", async || {
         data_keys(&s3).iter().all(|it| !first.contains(it))
     })
@@ -204,7 +205,7 @@ async fn deleted_text_leaves_the_bucket_and_damage_is_skipped_and_repaired() {
     assert_eq!((a.fetch(&format!("{url} drill --point 3")).0, reads.load(SeqCst)), (0, 2));
 
     data_keys(&s3).iter().for_each(|key| fs::remove_file(s3.dir().join(key)).unwrap());
-    a.turn_on(&s3, "").await;
+    a.turn_on(&s3, "--replace-oldest").await;
     finds(&owner, &["offsite_damaged"]).await;
     assert!(a.fetch(&format!("{url} again")).1.contains("5.point is complete"));
     s3.set_fault(|it| {

@@ -102,6 +102,11 @@ pub(super) async fn undo_and_continue_series(team: &mut Team) {
     let number = report.split_once("Backup ").unwrap().1.split_once(' ').unwrap().0;
     let texts = Download::fetch(bucket, number.parse().unwrap(), false).texts().await;
     assert_eq!(texts[2..], ["in backup 1", "in backup 3", "upgraded"]);
+
+    stdout_of(on.args(["--keep=2", "--replace-oldest"]));
+    let is_released = |key: &String| (1..=3).any(|it| key.contains(&format!("/index/{it:010}-")));
+    let is_rotated = async || !bucket.keys().iter().any(is_released);
+    eventually("the release's backups are deleted", is_rotated).await;
 }
 
 #[test]

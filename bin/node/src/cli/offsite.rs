@@ -3,6 +3,7 @@
 //! Secrets come from prompts or files, because other users can see a command's arguments.
 
 mod access;
+mod download;
 pub(crate) mod fetch;
 pub(crate) mod saved_config;
 mod setting;
@@ -15,7 +16,7 @@ use crate::{NodeError, cli::joining::host::Host};
 /// `node offsite`
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum OffsiteCommand {
-    /// Upload encrypted backups to an S3 bucket, or change their credentials or limits.
+    /// Upload encrypted backups and the log to an S3 bucket, or change their credentials or limits.
     On(setting::OnArgs),
     /// Stop uploading. Nothing is deleted from the bucket.
     Off(Host),
@@ -55,6 +56,7 @@ impl From<offsite::Error> for NodeError {
             | Error::Capped
             | Error::ReadBack
             | Error::Io(..)
+            | Error::Unwritable(..)
             | Error::Interrupted => Self::Failed(text),
             Error::NotS3(_)
             | Error::NoBucket

@@ -126,7 +126,7 @@ async fn a_team_that_starts_over_from_its_genesis_deletes_no_old_backup() {
         send(&set_up_channel(&cluster).await, "a message").await;
         std::os::unix::fs::symlink(cluster.node_dir(1), laptop.home.path().join("team")).unwrap();
         for _ in 0..3 {
-            laptop.turn_on(&s3, "--keep 2").await;
+            laptop.turn_on(&s3, "--keep 2 --replace-oldest").await;
         }
         let is_own = |path: &PathBuf| {
             old.as_ref().is_none_or(|(files, _): &(Vec<_>, _)| !files.contains(path))

@@ -129,7 +129,9 @@ impl SetupArgs {
 
     fn offsite_source(&self) -> Result<Option<String>, NodeError> {
         let source = |from| {
-            format!("{from:?} at point {:?}", self.fetch.point.as_deref().unwrap_or("newest"))
+            let point = self.fetch.point.as_deref().unwrap_or("newest");
+            let until = self.fetch.until.map(|it| format!(" until {it}")).unwrap_or_default();
+            format!("{from:?} at point {point:?}{until}")
         };
         Ok(self.offsite()?.map(source))
     }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use engine::{clock::utc::from_rfc3339, offsite_replay::Until};
 use offsite::{Bucket, Copy, Credentials, Location, RecoveryKey, Store, Target};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
@@ -40,15 +41,36 @@ pub(crate) struct FetchOptions {
     /// A file with the recovery key, in place of the prompt.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// The number of the off-site backup (default: the newest that can be restored).
+    /// The number of a full backup. The log after it is replayed only with --until (default: the newest backup that can
+    /// be restored, and all of the log).
     #[arg(long, value_name = "N")]
     pub(crate) point: Option<String>,
+    /// Restore the team as it was at this time, such as 2027-03-01T10:41:00+01:00, or just before an entry of the audit log,
+    /// such as entry:4711.
+    #[arg(long, value_name = "TIME", value_parser = parse_until)]
+    pub(crate) until: Option<Until>,
     /// Further root certificates for the bucket's endpoint, in PEM.
     #[arg(long, value_name = "FILE")]
     s3_ca: Option<PathBuf>,
     /// The HTTP proxy through which this host reaches the bucket.
     #[arg(long, value_name = "URL")]
     s3_proxy: Option<String>,
+}
+
+/// The source of a restore.
+pub(super) enum Place {
+    Bucket(Box<(Target, outbound::Options)>),
+    Copy(PathBuf),
+}
+
+impl Place {
+    /// Returns a client for one thread.
+    pub(super) fn connect(&self) -> Result<Box<dyn Store>, offsite::Error> {
+        Ok(match self {
+            Self::Bucket(bucket) => Box::new(Bucket::new(&bucket.0, &bucket.1)?),
+            Self::Copy(dir) => Box::new(Copy(dir.clone())),
+        })
+    }
 }
 
 impl BucketOptions {
@@ -82,16 +104,16 @@ impl BucketOptions {
 
 impl FetchOptions {
     /// Opens a bucket, or a directory that was copied from one, and gets the recovery key.
-    pub(super) fn open(&self, place: &Path) -> Result<(Box<dyn Store>, RecoveryKey), NodeError> {
-        let store: Box<dyn Store> = match location(place)? {
+    pub(super) fn open(&self, place: &Path) -> Result<(Place, RecoveryKey), NodeError> {
+        let place = match location(place)? {
             Some(location) => {
                 let (proxy, ca_files) = (self.s3_proxy.clone(), Vec::from_iter(self.s3_ca.clone()));
                 let options = outbound::Options { proxy, ca_files, ..outbound::Options::default() };
                 outbound::Client::new(&options)
                     .map_err(|error| NodeError::Usage(flag_problem(&error)))?;
-                Box::new(Bucket::new(&self.bucket.target(&location, None)?, &options)?)
+                Place::Bucket(Box::new((self.bucket.target(&location, None)?, options)))
             }
-            None if place.is_dir() => Box::new(Copy(place.to_owned())),
+            None if place.is_dir() => Place::Copy(place.to_owned()),
             None => {
                 let place = place.display();
                 return Err(NodeError::Usage(format!(
@@ -100,13 +122,29 @@ impl FetchOptions {
             }
         };
         // A mistake in the bucket's flags shows before the key is typed.
-        store.list("test/")?;
+        place.connect()?.list("test/")?;
         let key = match &self.key_file {
             Some(file) => parse_file("--key-file", file, RecoveryKey::parse)?,
             None => ask_key("Recovery key: ", |_| true)?,
         };
-        Ok((store, key))
+        Ok((place, key))
     }
+}
+
+/// It also takes a time as `--list` and `chatctl` show it.
+fn parse_until(text: &str) -> Result<Until, &'static str> {
+    if let Some(index) = text.trim().strip_prefix("entry") {
+        let index = index.trim_start_matches([':', ' ']).parse();
+        return index
+            .map(Until::Entry)
+            .map_err(|_invalid| "expected an entry's number, such as entry:4711");
+    }
+    let text = text.trim().trim_start_matches(char::is_alphabetic).trim_start();
+    let text = text.replace(" UTC", "+00:00").replace(" +", "+").replace(" -", "-");
+    from_rfc3339(&text).map(Until::Time).ok_or(
+        "expected a valid date since 1970, a time and its zone, such as 2027-03-01T10:41:00+01:00, or an entry, such as \
+         entry:4711. `date +%:z` shows the zone of this host's times",
+    )
 }
 
 fn flag_problem(error: &outbound::Error) -> String {
@@ -206,6 +244,24 @@ pub(super) fn ask_key(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_needs_its_zone() {
+        for text in [
+            "1970-01-01T01:01:00+01:00",
+            "1970-01-01 00:01:00 UTC",
+            "Thu 1970-01-01 00:01:00 +00:00",
+            " 1970-01-01 01:01 +0100",
+            "1969-12-31 19:01:00 -05:00",
+            "1970-01-01T00:01:00.000000Z",
+        ] {
+            assert_eq!(parse_until(text), Ok(Until::Time(60_000_000)), "{text}");
+        }
+        for text in ["2027-03-01T10:41:00", "2027-03-01", "10:41Z", "2027-03-01 10:41 CET", "1h"] {
+            parse_until(text).unwrap_err();
+        }
+        assert_eq!(["entry:7", "entry 7"].map(parse_until), [Ok(Until::Entry(7)); 2]);
+    }
 
     #[test]
     fn a_file_with_a_secret_is_read_up_to_its_limit() {

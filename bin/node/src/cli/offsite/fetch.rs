@@ -1,51 +1,37 @@
-//! `node offsite fetch`: turns an off-site backup into an ordinary restore point.
-//!
-//! ```text
-//! DIR/NUMBER.point    DIR/pieces/*.piece    DIR/NUMBER.config/{node.toml,seal.key,…}
-//! ```
-//!
-//! Invariants:
-//! - only objects that an authentic index names are decrypted;
-//! - the restore point gets its name last, and a repeated command keeps the pieces that are whole.
+//! `node offsite fetch`: chooses the off-site backup that becomes an ordinary restore point.
 
 use std::{
     collections::BTreeSet,
-    fs,
-    io::Write as _,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    sync::Mutex,
 };
 
 use advice::Site;
 use clap::Args;
 use engine::{
-    backup::{Piece, contents::Contents},
-    durable_fs::{self, Access},
+    backup::contents::Contents,
+    clock::utc::rfc3339,
     file_error::{FileError, chain},
-    offsite_target::PIECES_DIR,
     program_name::PROGRAM,
     seal::SEAL_KEY_FILE,
-    units::{format_duration, format_size},
 };
-use offsite::{Catalog, Choice, Id, Index, Object, RecoveryKey, Store};
+use offsite::{Catalog, Choice, SeriesKey, Store};
 
-use super::{FetchOptions, saved_config};
+use super::{
+    FetchOptions,
+    download::{Download, Failure, Fetched},
+};
 use crate::{
     NodeError,
-    cli::{
-        init, node_files,
-        output::{note, print},
-    },
+    cli::output::{note, print},
 };
-
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
 /// `node offsite fetch`
 #[derive(Args, Clone, Debug)]
 #[command(after_help = format!("It needs no node. Repeat it to continue after an interruption. DIR then has private messages and \
     the seal key in plaintext.\n\nExamples:\n  {PROGRAM} offsite fetch https://s3.example.org/BUCKET/PREFIX drill\n  \
     {PROGRAM} offsite fetch https://s3.example.org/BUCKET/PREFIX --list\n\nExit codes: 0 success, 1 failure, 2 invalid \
-    usage, key or credentials, 3 the bucket is unreachable, 4 the backup is damaged."))]
+    usage, key or credentials, or the log ends early, 3 the bucket is unreachable, 4 the backup is damaged."))]
 pub(crate) struct FetchArgs {
     /// The URL that `offsite on` was given, or a directory with a copy of that prefix.
     #[arg(value_name = "URL")]
@@ -53,31 +39,23 @@ pub(crate) struct FetchArgs {
     /// A new directory for the backup.
     #[arg(value_name = "DIR", required_unless_present = "list")]
     dir: Option<PathBuf>,
-    /// List the backups, and download none.
-    #[arg(long, conflicts_with = "point")]
+    /// List the backups and the times that can be restored, and download nothing.
+    #[arg(long, conflicts_with_all = ["point", "until"])]
     list: bool,
     #[command(flatten)]
     options: FetchOptions,
 }
 
-/// A backup on the disk.
-#[derive(Debug)]
-pub(crate) struct Fetched {
-    /// The restore point.
-    pub(crate) point: PathBuf,
-    /// The directory with the old node's configuration.
-    pub(crate) config: PathBuf,
-}
-
 pub(super) fn command(args: &FetchArgs) -> Result<(), NodeError> {
     let Some(dir) = args.dir.as_ref().filter(|_| !args.list) else {
-        let (store, key) = args.options.open(&args.place)?;
-        let catalog = Catalog::read(&*store, &key.series_key(), true)?;
+        let (place, key) = args.options.open(&args.place)?;
+        let (store, series) = (place.connect()?, key.series_key());
+        let catalog = Catalog::read(&*store, &series, true)?;
         catalog.doubt.inspect(|doubt| note(&format!("Warning: {doubt}.")));
         return print(&if catalog.choices.is_empty() {
             "The first backup has not finished.\n".to_owned()
         } else {
-            catalog.table()
+            catalog.table() + &times(&catalog, &*store, &series)?
         });
     };
     let Fetched { point, config } = fetch(&args.place, dir, &args.options)?;
@@ -94,25 +72,60 @@ pub(super) fn command(args: &FetchArgs) -> Result<(), NodeError> {
     ))
 }
 
-/// Downloads the chosen backup, or else the newest that is whole.
+/// The times that `--until` accepts, or nothing if there are none.
+fn times(catalog: &Catalog, store: &dyn Store, key: &SeriesKey) -> Result<String, NodeError> {
+    let windows = catalog.windows(store, key)?;
+    Ok(if windows.is_empty() {
+        windows
+    } else {
+        format!("\nUnless a part of the log is damaged, --until can restore any time\n{windows}")
+    })
+}
+
+/// Downloads the chosen backup, or else the newest that is whole, and replays the log after it.
 pub(crate) fn fetch(
     place: &Path,
     dir: &Path,
     options: &FetchOptions,
 ) -> Result<Fetched, NodeError> {
-    let (store, key) = options.open(place)?;
-    let (series, point) = (key.series_key(), options.point.as_deref());
+    let (source, key) = options.open(place)?;
+    let (store, series) = (source.connect()?, key.series_key());
+    let (point, until) = (options.point.as_deref(), options.until);
     let catalog = Catalog::read(&*store, &series, point.is_some())?;
+    let times = || times(&catalog, &*store, &series);
+    let mut choices = catalog.select(point)?;
+    if let Some(until) = until {
+        choices.retain(|it| it.base.as_ref().is_some_and(|base| until.follows(base)));
+        if choices.is_empty() {
+            let which = point.map_or_else(
+                || "no backup covers".to_owned(),
+                |it| format!("backup {it} does not cover"),
+            );
+            return Err(NodeError::Usage(format!(
+                "{which} {until}. Choose another time, or pass only --point with one of these:\n{}",
+                (catalog.table() + &times()?).trim_end()
+            )));
+        }
+    }
+    let replays = point.is_none() || until.is_some();
+    if !replays
+        && let times = times()?
+        && !times.is_empty()
+    {
+        note(&format!("Without --until, this leaves out all changes after the backup.{times}"));
+    }
     // Backups share most of their pieces, and a failing read takes many seconds.
-    let mut lost = BTreeSet::new();
-    for choice @ Choice { name, description, is_restorable } in catalog.select(point)? {
+    let lost = Mutex::new(BTreeSet::new());
+    for choice @ Choice { name, description, is_restorable, .. } in choices {
         if !is_restorable {
             note(&format!("Skipping backup {} ({description}).", name.number));
             continue;
         }
         note(&format!("Downloading backup {} ({description}).", name.number));
         let index = choice.index(&*store, &series).map_err(Failure::Bucket);
-        match index.and_then(|index| Download::new(&*store, &key, &index, &mut lost).run(dir)) {
+        let download =
+            |index| Download::new(&source, &key, &index, &lost, dir).run(&*store, replays, until);
+        match index.and_then(download) {
             Ok(fetched) => return Ok(fetched),
             Err(Failure::Bucket(error @ offsite::Error::Damaged(_))) => {
                 note(&format!("Skipping backup {}: {error}.", name.number));
@@ -127,6 +140,11 @@ pub(crate) fn fetch(
                 return Err(NodeError::from(error).followed_by("repeat the command to continue"));
             }
             Err(Failure::Local(error)) => return Err(error),
+            Err(Failure::Replay(reason, reached_us)) => {
+                let text = early_end(name.number, &reason, reached_us)
+                    + &until.map_or_else(|| Ok(String::new()), |_| times())?;
+                return Err(NodeError::Usage(text.trim_end().to_owned()));
+            }
         }
     }
     let problem = if point.is_some() {
@@ -140,112 +158,16 @@ pub(crate) fn fetch(
     Err(FileError::Damaged { path: place.to_owned(), problem }.into())
 }
 
-/// Only damage in the bucket is a reason to take an older backup.
-enum Failure {
-    Bucket(offsite::Error),
-    Local(NodeError),
-}
-
-impl<E: Into<NodeError>> From<E> for Failure {
-    fn from(error: E) -> Self {
-        Self::Local(error.into())
-    }
-}
-
-struct Download<'a> {
-    store: &'a dyn Store,
-    key: &'a RecoveryKey,
-    index: &'a Index,
-    /// The objects that were damaged or unreadable in newer backups.
-    lost: &'a mut BTreeSet<Id>,
-    /// The bytes that are on the disk, and those of them that this command has downloaded.
-    done: u64,
-    received: u64,
-    began: Instant,
-    shown: Instant,
-}
-
-impl<'a> Download<'a> {
-    fn new(
-        store: &'a dyn Store,
-        key: &'a RecoveryKey,
-        index: &'a Index,
-        lost: &'a mut BTreeSet<Id>,
-    ) -> Self {
-        Self {
-            store,
-            key,
-            index,
-            lost,
-            done: 0,
-            received: 0,
-            began: Instant::now(),
-            shown: Instant::now(),
-        }
-    }
-
-    fn run(mut self, dir: &Path) -> Result<Fetched, Failure> {
-        let (index, pieces) = (self.index, dir.join(PIECES_DIR));
-        let invalid =
-            || Failure::Bucket(offsite::Error::Damaged(format!("the index {}", index.name)));
-        if !pieces.is_dir() {
-            init::ensure_empty_dir(dir)?;
-            durable_fs::create_dir(&pieces)?;
-        }
-        for stored in &index.pieces {
-            let piece =
-                stored.record_bytes().and_then(|it| Piece::decode(&it)).ok_or_else(invalid)?;
-            let path = pieces.join(piece.name());
-            if Piece::read(&path).is_ok() {
-                self.done = self.done.saturating_add(stored.object.bytes);
-            } else {
-                durable_fs::replace_file(&path, &self.read(&stored.object)?, Access::Private)?;
-            }
-        }
-        let [point, config] =
-            ["point", "config"].map(|it| dir.join(format!("{}.{it}", index.name.number)));
-        let files = self.read(index.config.as_ref().ok_or_else(invalid)?)?;
-        saved_config::unpack(&saved_config::decode(&files).ok_or_else(invalid)?, &config)?;
-
-        let unfinished = dir.join("unfinished");
-        if unfinished.exists() {
-            fs::remove_file(&unfinished).map_err(NodeError::io("remove", &unfinished))?;
-        }
-        durable_fs::write_file(&unfinished, Access::Private, |file| {
-            index.point.iter().try_for_each(|part| {
-                Ok::<_, Failure>(
-                    file.write_all(&self.read(part)?)
-                        .map_err(NodeError::io("write", &unfinished))?,
-                )
-            })
-        })?;
-        node_files::rename(&unfinished, &point).map_err(NodeError::io("create", &point))?;
-        Ok(Fetched { point, config })
-    }
-
-    fn read(&mut self, object: &Object) -> Result<Vec<u8>, Failure> {
-        if self.lost.contains(&object.id) {
-            let object = format!("the same object, {},", object.id);
-            return Err(Failure::Bucket(offsite::Error::Damaged(object)));
-        }
-        let plaintext = self.index.read_object(self.store, self.key, object).map_err(|error| {
-            self.lost.insert(object.id);
-            Failure::Bucket(error)
-        })?;
-        self.done = self.done.saturating_add(object.bytes);
-        self.received = self.received.saturating_add(object.bytes);
-        if self.shown.elapsed() >= PROGRESS_INTERVAL {
-            let (all, bytes_per_s) =
-                (self.index.bytes(), self.received / self.began.elapsed().as_secs().max(1));
-            note(&format!(
-                "Downloaded {} of {}, at {}/s, with about {} to go.",
-                format_size(self.done),
-                format_size(all),
-                format_size(bytes_per_s),
-                format_duration(all.saturating_sub(self.done) / bytes_per_s.max(1))
-            ));
-            self.shown = Instant::now();
-        }
-        Ok(plaintext)
+/// Describes a replay that can reach only `reached_us`, or nothing.
+fn early_end(backup: u64, reason: &str, reached_us: Option<u64>) -> String {
+    match reached_us.map(rfc3339) {
+        Some(time) => format!(
+            "the log can be replayed only up to {time}: {reason}. To restore the team as it was then, repeat this command \
+             with --until {time}\n"
+        ),
+        None => format!(
+            "the log cannot be replayed: {reason}. To restore the backup without it, leave out --until, and pass --point \
+             {backup}\n"
+        ),
     }
 }

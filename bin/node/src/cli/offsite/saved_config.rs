@@ -16,7 +16,7 @@ use engine::{
     config::Config,
     durable_fs::{self, Access},
     file_error::FileError,
-    service::OffsiteHost,
+    service::{OffsiteConfig, OffsiteHost},
 };
 
 use crate::{
@@ -40,20 +40,37 @@ type Files = BTreeMap<String, Vec<u8>>;
 /// each backup, because certificates and secrets are replaced without a restart.
 pub(crate) fn host(config: &Config) -> Result<OffsiteHost, NodeError> {
     let (text, files) = (node_files::read(&config.file)?, saved_files(config));
+    let sections = shared_table(config)?.to_string();
     let read_config = move || {
         let mut saved = BTreeMap::from([(NODE_TOML, STANDARD.encode(&text))]);
-        for SharedFile { name, path, .. } in files.iter().filter(|it| it.path.exists()) {
-            saved.insert(
-                name,
-                STANDARD.encode(bounded_read::file(path).map_err(FileError::io("read", path))?),
-            );
+        let mut shared = BTreeMap::from([(NODE_TOML, sections.clone())]);
+        for SharedFile { name, path, key } in files.iter().filter(|it| it.path.exists()) {
+            let contents = bounded_read::file(path).map_err(FileError::io("read", path))?;
+            saved.insert(name, STANDARD.encode(&contents));
+            shared.extend(key.is_none_or(is_shared).then(|| (*name, STANDARD.encode(contents))));
         }
-        Ok(serde_json::json!(saved).to_string().into_bytes())
+        let [saved, shared] = [saved, shared].map(|it| serde_json::json!(it).to_string().into());
+        Ok(OffsiteConfig { saved, shared })
     };
     Ok(OffsiteHost {
         outbound: outbound_clients::options(config, None)?,
         read_config: Arc::new(read_config),
     })
+}
+
+/// The sections that all nodes share. They name each file as the backup does, because its path differs between hosts.
+fn shared_table(config: &Config) -> Result<toml::Table, NodeError> {
+    let mut table = config.table()?;
+    table.retain(|name, _| is_shared(name));
+    for SharedFile { name, key, .. } in saved_files(config) {
+        key.filter(|it| is_shared(it)).inspect(|key| set_key(&mut table, key, name));
+    }
+    Ok(table)
+}
+
+/// Whether a section or a key of `node.toml` is the same on all nodes.
+fn is_shared(key: &str) -> bool {
+    !OWN_SECTIONS.contains(&key.split('.').next().unwrap_or_default())
 }
 
 fn saved_files(config: &Config) -> Vec<SharedFile> {
@@ -127,14 +144,9 @@ impl SavedConfig {
         node_dir: &Path,
         backup_dir: &str,
     ) -> Result<String, NodeError> {
-        let mut table = self.config.table()?;
-        table.retain(|name, _| !OWN_SECTIONS.contains(&name));
+        let mut table = shared_table(&self.config)?;
         for SharedFile { name, key, .. } in saved_files(&self.config) {
-            let is_shared =
-                |key: &&str| !OWN_SECTIONS.contains(&key.split('.').next().unwrap_or_default());
-            let Some(key) = key.filter(is_shared) else { continue };
-            set_key(&mut table, key, name);
-            if let Some(saved) = self.file(name) {
+            if let Some(saved) = self.file(name).filter(|_| key.is_some_and(is_shared)) {
                 durable_fs::replace_file(
                     &node_dir.join(name),
                     &node_files::read(&saved)?,
