@@ -251,6 +251,12 @@ pub struct OffsiteStatus {
     /// The size of that backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size_bytes: Option<u64>,
+    /// The time for which a change may wait for its upload, in seconds, while the log is being shipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_s: Option<u64>,
+    /// The age of the oldest change that a restore would lack, in seconds, if there is a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age_s: Option<u64>,
 }
 
 /// A member whose history differs from that of the responding node.

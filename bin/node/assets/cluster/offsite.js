@@ -1,4 +1,4 @@
-// The age of the newest off-site backup, among the facts of the cluster view.
+// The age of the off-site copy, among the facts of the cluster view.
 
 import { say, set, show } from '../dom.js';
 import { wholeTime } from '../text.js';
@@ -9,6 +9,7 @@ const UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
   ['minute', 60_000],
+  ['second', 1000],
 ];
 
 /**
@@ -24,11 +25,11 @@ export function backupAge(ageMs) {
 
 /**
  * @param {{element: HTMLElement, value: HTMLElement}} fact
- * @param {{last_success?: string} | undefined} status absent unless off-site backups are on
+ * @param {{age_s?: number} | undefined} status absent unless off-site backups are on
  */
 export function showOffsite(fact, status) {
-  const time = status?.last_success ? new Date(status.last_success) : null;
+  const ageMs = status?.age_s === undefined ? null : 1000 * status.age_s;
   show(fact.element, Boolean(status));
-  say(fact.value, time ? backupAge(Date.now() - time.getTime()) : t('cluster.offsite_none'));
-  set(fact.value, 'title', time ? wholeTime(time) : null);
+  say(fact.value, ageMs === null ? t('cluster.offsite_none') : backupAge(ageMs));
+  set(fact.value, 'title', ageMs === null ? null : wholeTime(new Date(Date.now() - ageMs)));
 }

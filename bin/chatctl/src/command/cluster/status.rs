@@ -104,7 +104,7 @@ fn text(status: &ClusterStatus, width: Option<usize>) -> String {
     if !measured.is_empty() {
         text.push('\n');
     }
-    for line in measured.into_iter().chain(remarks(status)) {
+    for line in measured.into_iter().chain(offsite_copy(status)).chain(remarks(status)) {
         text.push_str(&format!("\n{}", fit(&line)));
     }
     text
@@ -135,6 +135,17 @@ fn copies(status: &ClusterStatus) -> String {
         1 => "; each write on 1 disk".to_owned(),
         copies => format!("; each write on {copies} disks"),
     }
+}
+
+/// The age of the off-site copy, if there is one.
+pub(in crate::command) fn offsite_copy(status: &ClusterStatus) -> Option<String> {
+    let age = match status.offsite.as_ref()?.age_s? {
+        0 => return Some("the off-site copy is up to date".to_owned()),
+        age_s @ ..120 => format!("{age_s} s"),
+        age_s @ ..7_200 => format!("{} min", age_s / 60),
+        age_s => format!("{} h", age_s / 3_600),
+    };
+    Some(format!("the off-site copy is {age} old"))
 }
 
 /// The progress of the nodes that are catching up, and the findings.

@@ -1,9 +1,10 @@
 //! The lines for the checks without a finding. They show what was checked, and decide nothing.
 
-use jiff::Timestamp;
-
 use super::{CheckResult, NodeView, Verdict};
-use crate::{ClusterStatus, NodeStatus, command::cluster::links::measurements};
+use crate::{
+    ClusterStatus, NodeStatus,
+    command::cluster::{links::measurements, status::offsite_copy},
+};
 
 pub(super) fn lines(
     status: &ClusterStatus,
@@ -12,13 +13,13 @@ pub(super) fn lines(
 ) -> Vec<CheckResult> {
     let mut lines = Vec::new();
     // Its age matters also beside a finding.
-    let offsite =
-        status.offsite.as_ref().and_then(|it| it.last_success.as_ref()?.parse::<Timestamp>().ok());
-    lines.extend(offsite.map(|time| {
-        let age = Timestamp::now().duration_since(time).as_mins().max(0);
-        let is_overdue = findings.iter().any(|it| it.code.as_deref() == Some("offsite_overdue"));
-        let age = if age < 120 { format!("{age} min") } else { format!("{} h", age / 60) };
-        let detail = format!("the newest off-site backup is from {time}, {age} ago");
+    let backup = status.offsite.as_ref().and_then(|it| it.last_success.as_ref());
+    lines.extend(backup.map(|time| {
+        let is_overdue = findings
+            .iter()
+            .any(|it| matches!(it.code.as_deref(), Some("offsite_overdue" | "offsite_behind")));
+        let copy = offsite_copy(status).map(|it| format!(", and {it}")).unwrap_or_default();
+        let detail = format!("the newest off-site backup is from {time}{copy}");
         let line = CheckResult::new("offsite", "cluster", Verdict::Pass, detail);
         if is_overdue {
             CheckResult { verdict: Verdict::Warn, ..line }.fix("see the lines below")

@@ -166,6 +166,7 @@ export const CLUSTER = {
   'finding.offsite_pending': 'Ein externes Backup wird hochgeladen.',
   'finding.offsite_failed': 'Das letzte externe Backup ist fehlgeschlagen.',
   'finding.offsite_overdue': 'Das externe Backup ist überfällig.',
+  'finding.offsite_behind': 'Die letzten Änderungen fehlen im externen Backup.',
   'finding.offsite_damaged': 'Externe Backups wurden im Bucket beschädigt.',
   'finding.offsite_conflict': 'Ein anderer Cluster schreibt in die externen Backups.',
   'finding.offsite_not_deleting': 'Alte externe Backups werden nicht gelöscht.',

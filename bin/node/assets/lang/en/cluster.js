@@ -156,6 +156,7 @@ export const CLUSTER = {
   'finding.offsite_pending': 'An off-site backup is being uploaded.',
   'finding.offsite_failed': 'The last off-site backup has failed.',
   'finding.offsite_overdue': 'The off-site backup is overdue.',
+  'finding.offsite_behind': 'Recent changes are not backed up off-site.',
   'finding.offsite_damaged': 'Off-site backups were damaged in the bucket.',
   'finding.offsite_conflict': 'Another cluster writes to the off-site backups.',
   'finding.offsite_not_deleting': 'Old off-site backups are not deleted.',
