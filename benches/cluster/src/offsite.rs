@@ -1,6 +1,8 @@
 //! Off-site backups of one node with a store of files: their effect on sends over a shared uplink, their memory, and the
 //! size of a later round. The disk needs twice the size of the store free, and once more for the local backup.
 
+mod shipping;
+
 use std::{
     fs,
     net::SocketAddr,
@@ -51,6 +53,7 @@ pub(crate) struct Args {
 
 #[tokio::main]
 pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
+    shipping::through_a_failover(build).await?;
     let (mut cluster, s3) = (Cluster::start(build.programs, 1).await, S3::start(1_000));
     let owner = set_up_channel(&cluster).await;
     fs::write(cluster.dir().join("credentials"), CREDENTIALS)?;
@@ -109,7 +112,7 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
         Threshold::AtMost(limit),
         &more,
     );
-    Ok(())
+    shipping::replay(build, &cluster, &s3, &owner).await
 }
 
 /// Alternates between sends alone, and sends during a first upload at the rate that `offsite on` chooses.
