@@ -110,7 +110,7 @@ impl Converter<'_> {
     fn exact_text(&self, holdfast: &Value) -> Option<(String, Vec<Card>)> {
         let original = holdfast["text"].as_str()?;
         let clean = original.replace(is_forbidden_control, "");
-        let text = self.lookup.rename(&tokens::remove(&clean));
+        let text = self.lookup.rename(&tokens::remove(&clean), &holdfast["former_names"]);
         // Cards are offsets into the original text.
         let cards = Vec::deserialize(&holdfast["cards"]).ok().filter(|cards| {
             text == original && text.len() <= TEXT_BYTES_MAX && are_valid(cards, &text)

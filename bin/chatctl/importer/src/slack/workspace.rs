@@ -67,10 +67,11 @@ impl<'a> Lookup<'a> {
     }
 
     /// Renames the mentions and channel links in Markdown.
-    pub(super) fn rename(&self, markdown: &str) -> String {
+    pub(super) fn rename(&self, markdown: &str, former_names: &serde_json::Value) -> String {
+        let former = |name: &str| self.user(former_names[name].as_str()?);
         mentions::rewrite(
             markdown,
-            |name| self.renamed_users.get(name).copied(),
+            |name| former(name).or_else(|| self.renamed_users.get(name).copied()),
             |sign, name| self.renamed_channels.get(name).copied().filter(|_| sign == '#'),
         )
     }

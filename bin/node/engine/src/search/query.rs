@@ -14,7 +14,7 @@
 
 mod operators;
 
-use std::{iter, ops::Range};
+use std::{collections::BTreeSet, iter, ops::Range};
 
 use chat::{MessageFilter, Target, limits};
 use words::{Class, Normalized, Origin, class, normalize};
@@ -241,6 +241,25 @@ impl Query {
             (true, false) => Err(QueryError::NoLetter(text.trim().to_owned())),
             (true, true) if !has_filter => Err(QueryError::Empty),
             _ => Ok(Self { words, filter, is_from_caller, excludes_caller }),
+        }
+    }
+
+    /// Lets each `@name` in the query's `text` also match mentions of that person under the other `names`.
+    pub(crate) fn add_other_names(&mut self, text: &str, names: impl Fn(&str) -> Vec<String>) {
+        let words = text.split_whitespace().map(|it| it.trim_start_matches('-'));
+        for word in BTreeSet::from_iter(words.filter(|it| it.starts_with('@'))) {
+            let (Ok(name), own) = (author(word), needles(&Token::Word(word))) else { continue };
+            let mention = |name: String| {
+                let literal = Some(format!("@{name}"));
+                let spellings = needles(&Token::Phrase(&name)).into_iter();
+                Vec::from_iter(spellings.map(|it| Needle { literal: literal.clone(), ..it }))
+            };
+            let others =
+                Vec::from_iter(names(&name).into_iter().filter(|it| *it != name).flat_map(mention));
+            let lists = self.words.required.iter_mut().chain([&mut self.words.excluded]);
+            for list in lists.filter(|list| own.first().is_some_and(|it| list.contains(it))) {
+                list.extend(others.iter().cloned());
+            }
         }
     }
 

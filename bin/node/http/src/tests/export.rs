@@ -246,6 +246,35 @@ async fn each_scope_holds_exactly_its_messages_and_files() {
 }
 
 #[tokio::test]
+async fn an_old_mention_follows_a_rename_into_exports_and_searches() {
+    let team = Team::start().await;
+    let Team { node, ann, cat, .. } = &team;
+    for text in ["@Bob look", "bob, a word", "@bobby"] {
+        node.send(cat, "#general", text).await;
+    }
+    for (from, to) in [("bob", "unmentioned"), ("unmentioned", "robert")] {
+        node.write(ann, &format!("PATCH /v1/admin/users/{from}"), json!({"name": to})).await;
+    }
+    node.send(cat, "#general", "@robert again").await;
+
+    let zip = team.download(cat, None).await;
+    let robert = zip.items("users.json").into_iter().find(|it| it["name"] == "robert").unwrap();
+    let names = zip.items("general/").into_iter().map(|it| it["holdfast"]["former_names"].clone());
+    assert_eq!(json!(Vec::from_iter(names)), json!([{"bob": robert["id"]}, null, null, null]));
+
+    for (query, expected) in [
+        ("@robert", json!(["@robert again", "@Bob look"])),
+        ("robert", json!(["@robert again"])),
+        ("from:cat+-@robert", json!(["@bobby", "bob, a word"])),
+        ("again+@bob", json!(["@robert again"])),
+    ] {
+        let hits = node.get(&format!("/v1/search?q={query}"), cat).await.json;
+        let texts = hits["items"].as_array().unwrap().iter().map(|it| &it["text"]);
+        assert_eq!(json!(Vec::from_iter(texts)), expected, "{query}");
+    }
+}
+
+#[tokio::test]
 async fn threads_reactions_pins_and_edits_have_slack_fields() {
     let team = Team::start().await;
     let Team { node, ann, bob, cat } = &team;

@@ -230,6 +230,14 @@ fn holdfasts_own_text_is_preferred() {
 }
 
 #[test]
+fn a_mention_by_a_former_name_follows_its_user() {
+    let holdfast =
+        json!({"text": "@Annie, `@annie` @other", "former_names": {"annie": "U1", "other": 7}});
+    let parsed = parse_records(json!([{"text": "lossy", "holdfast": holdfast}]));
+    assert_eq!(parsed.texts(), ["@ann-2, `@annie` @other"]);
+}
+
+#[test]
 fn reactions_and_pins_on_notices_and_deleted_messages_are_counted() {
     let reactions = json!([{"name": "wave", "users": ["U2"], "count": 3}]);
     let parsed = parse_records(json!([

@@ -282,7 +282,16 @@ impl RequestContext {
         caller: Caller,
         search: &Search,
     ) -> Result<(Vec<SearchHit>, Option<MessageId>), ServiceError> {
-        self.run_search(caller, search.query()?, search).await
+        let mut query = search.query()?;
+        query.add_other_names(&search.text, |name| {
+            self.read_untracked(|state| {
+                let account =
+                    state.undeleted_account(name).filter(|it| state.knows(caller.account, *it));
+                let names = |id| state.former_names(id).map(str::to_owned).chain(state.name(id));
+                account.into_iter().flat_map(names).collect()
+            })
+        });
+        self.run_search(caller, query, search).await
     }
 
     /// Returns other people's recent messages with one of the caller's keywords, paginated like a search.

@@ -1,5 +1,7 @@
 //! The JSON objects of Slack's export format.
 
+use std::collections::BTreeMap;
+
 use chat::{
     AccountId, AccountView, DELETED_USER, FileView, Role,
     bots::cards::Card,
@@ -139,6 +141,9 @@ pub(super) struct Message<'a> {
 struct Original<'a> {
     text: &'a str,
     cards: &'a [Card],
+    /// The users whom the text mentions by a name that `users.json` no longer has.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    former_names: BTreeMap<String, Id>,
 }
 
 /// The fields of a thread's root.
@@ -187,7 +192,7 @@ pub(super) fn message<'a>(
     };
     Message {
         text: chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)),
-        holdfast: Some(Original { text, cards }),
+        holdfast: Some(Original { text, cards, former_names: former_names(message, text) }),
         // The state does not keep the time of an edit.
         edited: edited.then(|| Stamp { user, ts: ts(time_us) }),
         bot_id: message.by_bot.then(|| Id::bot(message.author)),
@@ -197,6 +202,15 @@ pub(super) fn message<'a>(
         files: message.files.iter().map(|it| file(it, user, time_us)).collect(),
         ..head
     }
+}
+
+/// It leaves out the names that the text lacks, because only admins may list a person's former names.
+fn former_names(message: &ExportedMessage, text: &str) -> BTreeMap<String, Id> {
+    // The current name is the last one of each account.
+    let former = message.mentions.array_windows().filter(|[name, next]| name.0 == next.0);
+    let used =
+        former.filter(|[(_, name), _]| text.to_ascii_lowercase().contains(&format!("@{name}")));
+    used.map(|[(id, name), _]| (name.clone(), Id::user(*id))).collect()
 }
 
 fn thread(message: &ExportedMessage) -> Option<Thread> {
