@@ -42,7 +42,7 @@ pub(super) fn terms(mut text: &str) -> Result<Vec<Term<'_>>, QueryError> {
 fn next_term<'a>(text: &mut &'a str) -> Option<Term<'a>> {
     let negated = text.trim_start().strip_prefix('-');
     let begins_term = |c: char| c.is_alphabetic() || is_quote(c) || is_pictographic(c);
-    let negated = negated.filter(|rest| rest.starts_with(begins_term));
+    let negated = negated.filter(|rest| rest.trim_start_matches('@').starts_with(begins_term));
     *text = negated.unwrap_or(text);
     Some((next_token(text)?, negated.is_some()))
 }
