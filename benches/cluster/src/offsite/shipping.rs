@@ -109,7 +109,8 @@ pub(super) async fn through_a_failover(build: &Build) -> Result<()> {
     let more = format!("extrapolated from {message_bytes:.0} bytes per message");
     report_target("traffic per month, GB", month / 1e9, AtMost(30.0), &more);
 
-    cluster.spawn_all().await;
+    cluster.spawn(leader);
+    cluster.ready(leader).await;
     requests_while_idle(build, &cluster, &s3).await?;
     sends(build, &cluster, &s3, &owner).await
 }
