@@ -16,12 +16,20 @@ export class ChannelMembers {
     this.known = null;
   }
 
-  /** @param {string} label @param {boolean} [mayBeCached] */
-  load(label, mayBeCached = false) {
+  /**
+   * @param {string} label
+   * @param {boolean} [mayBeCached]
+   * @param {(items: any[]) => void} [onFirst] gets the first members of a large channel at once
+   */
+  load(label, mayBeCached = false, onFirst = undefined) {
     const { app } = this;
     if (mayBeCached && this.request?.label === label && this.request.version === app.members_version)
       return this.request.items;
-    const loading = loadPages(app, `${address(label)}/members`, MEMBER_PAGES_MAX).then(({ items, isComplete }) => {
+    const showFirst = (/** @type {any[]} */ items) => {
+      for (const item of items) app.people.learn(item);
+      onFirst?.(items);
+    };
+    const loading = loadPages(app, `${address(label)}/members`, MEMBER_PAGES_MAX, showFirst).then(({ items, isComplete }) => {
       for (const item of items) app.people.learn(item);
       this.known = isComplete ? { label, names: new Set(items.map(({ name }) => name)) } : null;
       return items;

@@ -7,11 +7,13 @@ const PAGE = 200;
  * @param {import('../app.js').App} app
  * @param {string} path
  * @param {number} pagesMax
+ * @param {(items: any[]) => void} [onFirst] gets the first page at once, if more follow
  * @returns {Promise<{items: any[], isComplete: boolean}>}
  */
-export async function loadPages(app, path, pagesMax) {
+export async function loadPages(app, path, pagesMax, onFirst) {
   const first = `${path}${path.includes('?') ? '&' : '?'}limit=${PAGE}`;
   let { items, next } = await app.get(first);
+  if (next) onFirst?.(items);
   for (let count = 1; next && count < pagesMax; count += 1) {
     const page = await app.get(`${first}&after=${encodeURIComponent(next)}`);
     items = items.concat(page.items);

@@ -175,7 +175,11 @@ class ChannelDialog {
 
   load() {
     return this.act(async () => {
-      this.members = await this.app.members.load(this.label);
+      this.members = await this.app.members.load(this.label, false, (first) => {
+        // A reload must not shorten the list that is shown.
+        if (this.members.length === 0) this.members = first;
+        this.draw();
+      });
       this.draw();
       this.app.tell();
     });
