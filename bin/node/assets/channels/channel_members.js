@@ -29,11 +29,13 @@ export class ChannelMembers {
       for (const item of items) app.people.learn(item);
       onFirst?.(items);
     };
-    const loading = loadPages(app, `${address(label)}/members`, MEMBER_PAGES_MAX, showFirst).then(({ items, isComplete }) => {
-      for (const item of items) app.people.learn(item);
-      this.known = isComplete ? { label, names: new Set(items.map(({ name }) => name)) } : null;
-      return items;
-    });
+    const loading = loadPages(app, `${address(label)}/members`, MEMBER_PAGES_MAX, showFirst).then(
+      ({ items, isComplete }) => {
+        for (const item of items) app.people.learn(item);
+        this.known = isComplete ? { label, names: new Set(items.map(({ name }) => name)) } : null;
+        return items;
+      },
+    );
     loading.catch(() => (this.request = null));
     this.request = { label, version: app.members_version, items: loading };
     return loading;
