@@ -89,9 +89,10 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
     for number in 0..if is_full_run() { 1_000 } else { 10 } {
         owner.send(&to_general(&format!("{number} {}", "word ".repeat(20)))).await?;
     }
+    // With a rate, the command does not measure the speed, which would upload 39 MB.
     let before = s3.received_bytes();
     ensure!(
-        offsite(build, &cluster, &["on", &s3.url("fast")])?.wait().await?.success(),
+        offsite(build, &cluster, &["on", "--rate", "10Gbit"])?.wait().await?.success(),
         "the second backup has failed"
     );
     let newest =
