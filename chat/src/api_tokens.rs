@@ -62,7 +62,7 @@ pub(crate) struct ApiToken {
 }
 
 impl ApiToken {
-    fn has_expired(&self, time_us: u64) -> bool {
+    pub(crate) fn has_expired(&self, time_us: u64) -> bool {
         self.expires_us.is_some_and(|expires_us| time_us >= expires_us)
     }
 }

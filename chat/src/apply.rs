@@ -66,7 +66,10 @@ impl State {
             Body::System(action) => self.apply_system(entry, action),
             Body::Import(step) => self.apply_import_step(entry, step, &Origin::default()),
             Body::SourcedImport(step, origin) => self.apply_import_step(entry, step, origin),
-            Body::Due(due) => Applied::fresh(self.apply_due(entry, due)),
+            Body::Due(due) => Applied::fresh(self.apply_due(entry, due, None)),
+            Body::RepeatedDue(due, next_us) => {
+                Applied::fresh(self.apply_due(entry, due, Some(*next_us)))
+            }
             Body::Tick(tick) => self.tick(entry, tick),
             Body::FileChunk(chunk) => self.add_chunk(entry, chunk),
             Body::FileTick(tick) => self.file_tick(entry, *tick),

@@ -153,6 +153,7 @@ impl State {
                 | Body::Import(_)
                 | Body::SourcedImport(..)
                 | Body::Due(_)
+                | Body::RepeatedDue(..)
                 | Body::System(_),
             ) => AffectedAccounts::Nobody,
             (

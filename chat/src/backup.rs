@@ -77,6 +77,8 @@ impl State {
             uncertain_times: _,
             uptime: _,
             cleanup: _,
+            legal_hold: _,
+            audited_exports: _,
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();

@@ -21,6 +21,7 @@ use alloc::{string::String, vec::Vec};
 
 use crate::{
     accounts::{Account, Role, passwords::NO_PASSWORD},
+    api_tokens::TokenScope,
     apply::{Entry, ExecResult},
     audit::{AuditAction, BotChange},
     bots::outgoing::Webhook,
@@ -55,6 +56,8 @@ pub struct BotView {
     pub is_unmanaged: bool,
     /// Whether it is suspended, which disables its tokens, webhooks and commands.
     pub suspended: bool,
+    /// The number of its incoming webhooks that cannot post, for example because it has left their channel.
+    pub stopped_hooks: usize,
     /// Its outgoing webhook.
     pub webhook: Option<Webhook>,
     /// The methods of Slack's API that it has called and that do not exist here.
@@ -93,7 +96,7 @@ impl State {
         if self.bots.len() >= BOTS_MAX {
             return Err(Rejection::TooManyBots);
         }
-        self.check_bot_quota(by)?;
+        self.check_bot_quota(by, 1)?;
         let ordinal = self.accounts.next_ordinal().ok_or(Rejection::TooManyAccounts)?;
         let id = AccountId(entry.index);
         let account = Account::new(name, Role::Member, NO_PASSWORD, ordinal);
@@ -112,8 +115,9 @@ impl State {
             && self.user_group_id(name).is_none()
     }
 
-    fn check_bot_quota(&self, manager: AccountId) -> Result<(), Rejection> {
-        let is_full = self.bots_of(manager).count() >= BOTS_PER_ADMIN_MAX;
+    /// Checks that the manager has room for this many more bots.
+    pub(crate) fn check_bot_quota(&self, manager: AccountId, more: usize) -> Result<(), Rejection> {
+        let is_full = self.bots_of(manager).count() + more > BOTS_PER_ADMIN_MAX;
         if is_full && self.has_team_quotas(manager) { Err(Rejection::TooManyBots) } else { Ok(()) }
     }
 
@@ -123,6 +127,7 @@ impl State {
         if self.account_known(by).role != Role::Owner {
             self.check_manager(by, bot)?;
         }
+        self.check_no_legal_hold()?;
         self.revoke_bot_secrets(bot);
         self.bots.remove(&bot);
         self.audit_bot(entry, by, bot, BotChange::Deleted);
@@ -148,13 +153,22 @@ impl State {
         if self.bots.get(&bot) == Some(&manager) {
             return Ok((CommandResponse::SettingChanged, None));
         }
-        self.check_bot_quota(manager)?;
-        self.revoke_bot_secrets(bot);
-        self.bots.insert(bot, manager);
-        self.leave_private_channels(entry, bot, |state, id| !state.is_member(manager, id));
+        self.check_bot_quota(manager, 1)?;
+        self.hand_over_bot(entry, bot, manager);
         self.audit_bot(entry, by, bot, BotChange::Transferred { manager });
         let event = Event::AccountChanged { index: entry.index, account: bot };
         Ok((CommandResponse::SettingChanged, Some(event)))
+    }
+
+    pub(crate) fn hand_over_bot(&mut self, entry: Entry, bot: AccountId, manager: AccountId) {
+        self.revoke_bot_secrets(bot);
+        self.bots.insert(bot, manager);
+        self.leave_private_channels(entry, bot, |state, id| state.excludes_bots_of(manager, id));
+    }
+
+    /// Whether this is a private channel without the manager.
+    pub(crate) fn excludes_bots_of(&self, manager: AccountId, id: ConversationId) -> bool {
+        self.conversation_known(id).is_private_channel() && !self.is_member(manager, id)
     }
 
     /// Removes a bot from the selected ones of its private channels.
@@ -239,7 +253,7 @@ impl State {
         self.audit(entry, by, AuditAction::Bot { bot, change });
     }
 
-    fn can_manage_bots(&self, account: AccountId) -> bool {
+    pub(crate) fn can_manage_bots(&self, account: AccountId) -> bool {
         self.is_active(account) && self.check_permission(account, Permission::ManageBots).is_ok()
     }
 
@@ -309,7 +323,9 @@ impl State {
 
     fn bot_view(&self, id: AccountId) -> BotView {
         let account = self.account_known(id);
+        let is_stopped = |scope| matches!(scope, TokenScope::Post(to) if !self.hook_posts(id, to));
         BotView {
+            stopped_hooks: self.api_tokens.of(id).filter(|(_, it)| is_stopped(it.scope)).count(),
             id,
             name: account.name.clone(),
             display_name: self.display_name(id),

@@ -74,7 +74,9 @@ impl State {
             return Ok((CommandResponse::SettingChanged, None));
         }
         self.call_url = pattern.into();
-        self.audit(entry, by, AuditAction::CallUrlSet);
+        let is_removal = pattern.is_empty() && self.has_safe_defaults();
+        let action = if is_removal { AuditAction::CallUrlRemoved } else { AuditAction::CallUrlSet };
+        self.audit(entry, by, action);
         Ok((CommandResponse::SettingChanged, Some(Event::TeamChanged { index: entry.index })))
     }
 

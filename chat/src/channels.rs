@@ -22,6 +22,7 @@ pub use self::{
 };
 use crate::{
     apply::{Entry, ExecResult},
+    audit::ChannelChange,
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
     limits,
@@ -112,6 +113,7 @@ impl State {
         self.channels.insert(Name::new(name), id);
         self.charge_channel(id, account);
         self.add_member(entry, account, id);
+        self.audit_channel(entry, account, id, ChannelChange::Created);
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::ChannelCreated { conversation: id }, Some(event)))
     }

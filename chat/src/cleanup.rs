@@ -1,10 +1,12 @@
-//! Finishes the deletions that are too large for one entry: an account's messages, and a conversation's files.
+//! Finishes the deletions that are too large for one entry: an account's messages, a conversation's files, and what
+//! a legal hold has kept.
 //!
 //! Such a deletion takes effect at once, and leaves garbage. The leader then proposes
 //! [`SystemAction::CleanUp`] until it is gone. Below [`LEVEL_19`], the deleting entry does all the work.
 //!
 //! Invariants:
 //! - Garbage is not [live](State::live), and no query shows it. Only the storage quotas and the limit of pins count it.
+//! - What a hold has kept is no garbage: it stays live until it is removed, so a new hold can still keep it.
 //! - An erasure is in `messages` exactly while its conversation lists the author as erased.
 
 use alloc::vec::Vec;
@@ -18,6 +20,7 @@ use crate::{
     command::SystemAction,
     files::{File, TICK_FILES_MAX},
     id::{ConversationId, FileId},
+    legal_hold::VersionKey,
     limits::{LEVEL_19, shrinkable},
     messages::{packed::Post, store::CHUNK_MESSAGES},
     persistent_map::Map,
@@ -45,6 +48,8 @@ pub enum CleanupCursor {
     Messages(ConversationId, u32, u64),
     /// The files after this one.
     Files(FileId),
+    /// The versions that a legal hold has kept, from this one on.
+    Kept(VersionKey),
 }
 
 /// The work that an entry may still do. Its last removal can exceed it.
@@ -66,7 +71,9 @@ impl State {
     fn cleanup_cursor(&self) -> Option<CleanupCursor> {
         let messages = self.cleanup.messages.first();
         let messages = messages.map(|(&(id, by), &after)| CleanupCursor::Messages(id, by, after));
-        messages.or_else(|| self.cleanup.files.map(CleanupCursor::Files))
+        messages
+            .or_else(|| self.cleanup.files.map(CleanupCursor::Files))
+            .or_else(|| self.legal_hold.released().map(CleanupCursor::Kept))
     }
 
     /// Whether the file is an attachment of a message that is gone.
@@ -125,6 +132,9 @@ impl State {
                     self.remove_next_messages(entry, (id, author), after, budget);
                 }
                 CleanupCursor::Files(after) => self.check_next_file(entry, after, budget),
+                CleanupCursor::Kept(key) => {
+                    budget.spend(REMOVAL_WORK * (1 + self.release_version(entry, key)));
+                }
             }
         }
     }

@@ -44,7 +44,7 @@ use crate::{
     import::{ImportStep, NewMessage, Origin, Step},
     limits::{
         self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, LEVEL_4, LEVEL_6, LEVEL_9, LEVEL_12,
-        LEVEL_13, LEVEL_14, LEVEL_15, NAME_BYTES_MAX,
+        LEVEL_13, LEVEL_14, LEVEL_15, LEVEL_19, NAME_BYTES_MAX,
     },
     password_resets::Reset,
     rejection::Rejection,
@@ -114,6 +114,8 @@ pub enum Body {
     SourcedImport(Box<ImportStep>, Box<Origin>),
     /// Post a scheduled message, or fire a reminder.
     Due(Box<Due>),
+    /// Post a message that repeats, and set its next time to this one. Only the leader proposes it.
+    RepeatedDue(Box<Due>, u64),
 }
 
 impl Body {
@@ -143,6 +145,7 @@ impl Body {
             // Firing a reminder writes no text.
             Self::Due(due) if due.to.is_none() => Class(LEVEL_14, RESERVE),
             Self::Due(_) => Class(LEVEL_14, NONE),
+            Self::RepeatedDue(..) => Class(LEVEL_19, NONE),
         }
     }
 
@@ -162,6 +165,7 @@ impl Body {
             | Self::Import(_)
             | Self::SourcedImport(..)
             | Self::Due(_)
+            | Self::RepeatedDue(..)
             | Self::System(_) => None,
         }
     }
@@ -190,8 +194,15 @@ impl Body {
             | Self::Tick(_)
             | Self::FileTick(_)
             | Self::Due(_)
+            | Self::RepeatedDue(..)
             | Self::System(_) => None,
         }
+    }
+
+    /// The scheduled item that it posts or fires.
+    #[must_use]
+    pub const fn due(&self) -> Option<&Due> {
+        if let Self::Due(due) | Self::RepeatedDue(due, _) = self { Some(due) } else { None }
     }
 
     /// The message, if this step of an import adds one.
@@ -321,7 +332,7 @@ impl Command {
         if let Some(message) = self.body().imported_message() {
             return Some(message.text.as_str());
         }
-        if let Body::Due(due) = self.body()
+        if let Some(due) = self.body().due()
             && due.to.is_some()
         {
             return Some(due.text.as_str());

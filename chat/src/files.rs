@@ -1,8 +1,8 @@
 //! Attachments: file metadata, and the log entries that hold the content.
 //!
 //! Invariants:
-//! - Every file is readable by someone, in a channel that can be restored, or still an upload. Other files are removed
-//!   immediately.
+//! - Every file is readable by someone, in a channel that can be restored, kept by a legal hold, or still an upload.
+//!   Other files are removed immediately.
 //! - An attached file is complete and belongs to exactly one message.
 //! - `bytes` and `used` are the sums over all files, and `link_images` has those over the images of shown link previews.
 
@@ -174,6 +174,11 @@ impl Files {
         self.used.get(&account).copied().unwrap_or_default()
     }
 
+    /// The accounts that have files.
+    pub(crate) fn uploaders(&self) -> impl Iterator<Item = AccountId> {
+        self.used.keys().copied()
+    }
+
     /// All files, the oldest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (FileId, &File)> {
         self.all.iter().map(|(id, file)| (*id, &**file))
@@ -194,10 +199,11 @@ impl Files {
     }
 
     /// The expired files and abandoned uploads with ids up to `upto`. `aged_upto_us` returns the log time up to which
-    /// everything has outlived a period.
+    /// everything has outlived a period. With `keeps_sent`, only uploads expire.
     pub(crate) fn old(
         &self,
         aged_upto_us: impl Fn(u64) -> Option<u64>,
+        keeps_sent: bool,
         upto: FileId,
     ) -> impl Iterator<Item = FileId> {
         let expired_us = self.limits.keep.period_us().and_then(&aged_upto_us);
@@ -208,7 +214,8 @@ impl Files {
         };
         let uploads = self.uploads.keys().filter_map(|(_, id)| Some((*id, self.get(*id)?)));
         let uploads = uploads.filter(is_old);
-        let sent = self.iter().take_while(is_old).filter(|(_, file)| file.attached_to.is_some());
+        let sent = self.iter().take_while(move |it| !keeps_sent && is_old(it));
+        let sent = sent.filter(|(_, file)| file.attached_to.is_some());
         uploads.chain(sent).map(|(id, _)| id).filter(move |id| *id <= upto)
     }
 

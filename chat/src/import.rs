@@ -148,10 +148,9 @@ impl State {
             }
             ImportAction::IssueClaimLinks { links } => self.issue_claim_links(entry, by, links),
             ImportAction::SetProfiles { profiles } => self.import_profiles(entry, by, profiles),
-            ImportAction::RecordExport { private } => {
-                self.check_permission(by, Permission::Export)?;
-                self.audit(entry, by, AuditAction::Exported { private: *private });
-                Ok((CommandResponse::SettingChanged, None))
+            ImportAction::RecordExport { private } => self.record_export(entry, by, *private, None),
+            ImportAction::RecordQueriedExport { private, query } => {
+                self.record_export(entry, by, *private, Some(query))
             }
         }
     }

@@ -70,6 +70,7 @@ pub mod guests;
 pub mod import;
 pub mod inbox;
 pub mod invites;
+pub mod legal_hold;
 pub mod link_previews;
 pub mod mentions;
 pub mod messages;
@@ -77,6 +78,7 @@ pub mod moderation;
 mod node_ids;
 pub mod notices;
 pub mod notifications;
+pub mod offboarding;
 pub mod offsite;
 pub mod password_resets;
 pub mod pins;
@@ -106,6 +108,7 @@ pub mod user_groups;
 mod live;
 mod point_in_time;
 mod stats;
+pub mod usage;
 
 // Building blocks.
 mod directory;

@@ -1,12 +1,12 @@
-//! Live log entries: those that hold readable message bodies, scheduled texts or files, and must be retained.
+//! Live log entries: those that hold readable or kept message bodies, scheduled texts or files, and must be retained.
 
 use alloc::{format, string::String};
 
 use crate::{id::AccountId, limits::LEVEL_15, state::State};
 
 impl State {
-    /// The indexes of the entries with content that is readable or can be restored, without duplicates and in no order. No query needs any
-    /// other entry, now or later.
+    /// The indexes of the entries with content that is readable, restorable or under a legal hold, without duplicates
+    /// and in no order. No query needs any other entry, now or later.
     ///
     /// Scans every message, file and image.
     pub fn live(&self) -> impl Iterator<Item = u64> {
@@ -26,7 +26,9 @@ impl State {
 
     /// The others of [`live`](Self::live).
     pub fn live_without_files(&self) -> impl Iterator<Item = u64> {
-        self.texts().chain(self.scheduled.entries().map(|(index, _)| index))
+        self.texts()
+            .chain(self.scheduled.entries().map(|(index, _)| index))
+            .chain(self.kept_texts())
     }
 
     /// Whether the log may store the content of files apart from the other entries. A restored state keeps this.
@@ -68,6 +70,13 @@ impl State {
             return Some(format!("an avatar or custom emoji by @{}", by(account)));
         } else if let Some((_, account)) = self.scheduled.entries().find(|(at, _)| *at == index) {
             return Some(format!("a scheduled message by @{}", by(account)));
+        } else if let Some((_, post)) = self.kept_bodies().find(|(at, _)| *at == index) {
+            let (id, author) =
+                post.and_then(|it| Some((it.index, self.accounts.author(it.author)?)))?;
+            return Some(format!(
+                "a version of message {id} by @{} that the legal hold keeps",
+                by(author)
+            ));
         }
         let post = self
             .conversations
@@ -82,7 +91,11 @@ impl State {
             self.conversations.values().filter(|conversation| conversation.is_retained());
         let posts = retained.flat_map(|conversation| conversation.posts.after(0));
         let texts = posts.filter_map(|post| Some((post.text?, self.accounts.author(post.author)?)));
+        let kept = self.kept_bodies();
         texts
+            .chain(
+                kept.filter_map(|(body, post)| Some((body, self.accounts.author(post?.author)?))),
+            )
             .chain(self.file_entries())
             .chain(self.images.entries())
             .chain(self.scheduled.entries())

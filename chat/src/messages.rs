@@ -24,6 +24,7 @@ use crate::{
     command::Target,
     conversations::{Conversation, Kind, pair},
     id::{AccountId, ConversationId, MessageId},
+    legal_hold::Removal,
     limits,
     limits::shrinkable,
     mentions::Recipients,
@@ -237,6 +238,8 @@ impl State {
             return Err(Rejection::MessageDeleted);
         }
         self.conversation_known(id).check_writable()?;
+        let removal = Removal { by: account, time_us: entry.time_us, is_deletion: false };
+        self.keep_version(id, post, removal);
         self.conversation_known_mut(id).posts.edit(post, entry.index);
         self.erasure.record_deletion(entry.time_us);
         let seq = post.seq;
@@ -255,12 +258,7 @@ impl State {
         let (index, seq) = (entry.index, post.seq);
         let is_own = post.author == self.account_known(account).ordinal;
         let (changed, only_for) = if is_own {
-            self.remove_files_of(entry, id, seq);
-            let changed = self.conversation_known_mut(id).delete_own(account, post);
-            if changed {
-                self.erasure.record_deletion(entry.time_us);
-            }
-            (changed, None)
+            (self.delete_for_everyone(entry, account, account, (id, post)), None)
         } else if post.text.is_none() {
             (false, None)
         } else {
@@ -277,6 +275,26 @@ impl State {
         let response = CommandResponse::Deleted { conversation: id, seq, id: message, only_for_me };
         let event = Event::Deleted { index, conversation: id, seq, only_for };
         Ok((response, changed.then_some(event)))
+    }
+
+    /// Deletes a message of `author` with its attachments. Returns false if it was already deleted.
+    pub(crate) fn delete_for_everyone(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        author: AccountId,
+        (id, post): (ConversationId, Post),
+    ) -> bool {
+        if self.keep_version(id, post, Removal { by, time_us: entry.time_us, is_deletion: true }) {
+            self.forget_previews(id, post.seq..=post.seq, None);
+        } else {
+            self.remove_files_of(entry, id, post.seq);
+        }
+        let changed = self.conversation_known_mut(id).delete_own(author, post);
+        if changed {
+            self.erasure.record_deletion(entry.time_us);
+        }
+        changed
     }
 
     /// Finds a message that is not deleted, in a conversation that the account can write to.

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::{
     apply::{Entry, ExecResult},
-    audit::AuditAction,
+    audit::{AuditAction, ChannelChange},
     checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
@@ -124,7 +124,9 @@ impl State {
             return Ok((CommandResponse::SettingChanged, None));
         }
         if self.level >= LEVEL_7 {
-            return self.set_moderator(entry, id, account, is_added);
+            let changed = self.set_moderator(entry, id, account, is_added)?;
+            self.audit_channel(entry, by, id, ChannelChange::Moderator { account, is_added });
+            return Ok(changed);
         }
         let first = self.regular_moderators(conversation).first().copied();
         let Some(channel) = self.channel_known_mut(id) else {
@@ -184,10 +186,8 @@ impl State {
         let (id, post) = self.find(by, message).ok_or(Rejection::NoSuchMessage)?;
         self.check_channel_permission(by, ChannelPermission::RemoveMessage, id)?;
         let author = self.accounts.author(post.author).ok_or(Rejection::NoSuchMessage)?;
-        self.remove_files_of(entry, id, post.seq);
-        let changed = self.conversation_known_mut(id).delete_own(author, post);
+        let changed = self.delete_for_everyone(entry, by, author, (id, post));
         if changed {
-            self.erasure.record_deletion(entry.time_us);
             self.audit_in(entry, by, id, AuditAction::MessageRemoved { conversation: id, message });
         }
         let seq = post.seq;

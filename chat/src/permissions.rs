@@ -58,6 +58,12 @@ pub enum Permission {
     ManageUserGroups,
     /// Change usernames. Admins can also change their own.
     RenameUser,
+    /// Turn the legal hold on and off.
+    SetLegalHold,
+    /// Give the bots of an offboarded person to a successor.
+    TransferLeaversBots,
+    /// Delete suspended accounts.
+    DeleteUser,
 }
 
 /// The accounts that a permission can be used on.
@@ -120,7 +126,7 @@ pub enum Holders {
 /// The scope of each team permission for members, admins and owners. Guests have none.
 ///
 /// Old entries replay by this table too, so a released row never changes. A stricter rule is a new row.
-pub const TEAM: [(Permission, [Scope; 3]); 23] = [
+pub const TEAM: [(Permission, [Scope; 3]); 26] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
@@ -144,6 +150,9 @@ pub const TEAM: [(Permission, [Scope; 3]); 23] = [
     (Permission::Import, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::IssueClaimLinks, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::Export, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::SetLegalHold, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::TransferLeaversBots, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::DeleteUser, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
 ];
 
 /// The holders of each permission in a public and in a private channel. A private channel is invisible to

@@ -99,6 +99,8 @@ impl State {
             email: _,
             directory_entries: _,
             cleanup: _,
+            legal_hold: _,
+            audited_exports: _,
         } = self;
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)

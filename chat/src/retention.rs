@@ -119,9 +119,12 @@ impl State {
     }
 
     /// The longest time for which a message or an attachment has outlived its retention period by the date. It is 0 while
-    /// that is within the normal delay. This visits every conversation.
+    /// that is within the normal delay, and during a legal hold. This visits every conversation.
     #[must_use]
     pub fn retention_overdue_us(&self, date_us: u64) -> u64 {
+        if self.has_legal_hold() {
+            return 0;
+        }
         let messages = self.conversations.iter().filter_map(|(id, conversation)| {
             let period_us = self.retention_us(*id)?;
             let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
@@ -138,7 +141,7 @@ impl State {
         overdue.max().unwrap_or(0)
     }
 
-    /// The numbers of messages and of attachments that confirming this date would delete.
+    /// The numbers of messages and of attachments that confirming this date would delete, at once or after a legal hold.
     #[must_use]
     pub fn expired_at(&self, date_us: u64) -> (usize, usize) {
         let aged_upto_us = |period_us| self.uncertain_times.aged_upto_us(period_us, date_us);
@@ -148,7 +151,7 @@ impl State {
             let expired = posts.take_while(|post| post.time_us <= upto_us);
             Some(expired.filter(|post| post.text.is_some()).count())
         });
-        let files = self.files.old(aged_upto_us, FileId(u64::MAX));
+        let files = self.files.old(aged_upto_us, false, FileId(u64::MAX));
         let sent = files.filter_map(|id| self.files.get(id)?.attached_to);
         (messages.sum(), sent.count())
     }
@@ -172,15 +175,15 @@ impl State {
         self
     }
 
-    /// The log time up to which a conversation has expired.
+    /// The log time up to which a conversation has expired. Nothing does during a legal hold.
     fn expired_upto_us(&self, id: ConversationId, time: ExpiryTime) -> Option<u64> {
-        self.aged_upto_us(self.retention_us(id)?, time)
+        self.aged_upto_us(self.retention_us(id).filter(|_| !self.has_legal_hold())?, time)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.
     fn expired_messages(&self, id: ConversationId, time: ExpiryTime, upto: u64) -> Vec<Post> {
         let Some(period_us) = self.retention_us(id) else { return Vec::new() };
-        let Some(upto_us) = self.aged_upto_us(period_us, time) else { return Vec::new() };
+        let Some(upto_us) = self.expired_upto_us(id, time) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
         let deleted_upto = self.retention.get(&id).map_or(0, |retention| retention.deleted_upto);
         let posts = conversation.posts.after(deleted_upto).take(TICK_MESSAGES_MAX);

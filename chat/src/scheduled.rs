@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An item's text is in the log entry that is its revision. That entry is live while the item refers to it.
-//! - An item stays until it is posted, its author deletes it, or it has ended and outlived the retention period. Only
+//! - An item stays until it is posted for the last time, its author deletes it, or it has ended and outlived the retention period. Only
 //!   a past reminder makes room for a new item.
 
 mod due;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     due::{Due, ROUND_ITEMS},
-    repeat::{Every, Repeat, RepeatDue, ZONE_BYTES_MAX},
+    repeat::{Every, Repeat, RepeatDue, RepeatingView, ZONE_BYTES_MAX},
 };
 use crate::{
     AccountId, Action, Command, CommandResponse, ConversationId, Event, MessageId, Rejection,
@@ -25,7 +25,7 @@ use crate::{
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
     command::class::{Class, GUEST, RESERVE, TOKEN},
-    limits::{self, DAY_US, LEVEL_14, LEVEL_15, shrinkable},
+    limits::{self, DAY_US, LEVEL_14, LEVEL_15, LEVEL_19, shrinkable},
     messages::Draft,
 };
 
@@ -75,9 +75,9 @@ pub enum ScheduleAction {
         /// The rule.
         repeat: Repeat,
     },
-    /// Replace a reminder's text, time and rule.
+    /// Replace a reminder's text, time and rule, and from level 19 a message's.
     UpdateRepeating {
-        /// The reminder.
+        /// The item.
         id: ScheduledId,
         /// The text.
         text: String,
@@ -86,8 +86,23 @@ pub enum ScheduleAction {
         /// The rule, or `None` if it is to come only once.
         repeat: Option<Repeat>,
     },
-    /// Make a message due at once. One that has ended is pending again.
+    /// Make a message due at once. One that has ended is pending again, and one that repeats keeps its rule.
     SendNow(ScheduledId),
+    /// Schedule a message that repeats.
+    CreateRepeatingMessage {
+        /// The recipient.
+        to: Target,
+        /// The message that it replies to.
+        message: Option<MessageId>,
+        /// Whether a reply appears only in its thread.
+        thread_only: bool,
+        /// The text.
+        text: String,
+        /// The first time.
+        due_us: u64,
+        /// The rule.
+        repeat: Repeat,
+    },
 }
 
 /// The recipient of a scheduled message. Unlike a name, it cannot come to mean another one.
@@ -128,6 +143,9 @@ pub struct Scheduled {
     /// The login session that wrote this revision, from [`LEVEL_15`] on. Stored in its own checkpoint section.
     #[serde(skip)]
     session: Option<SessionId>,
+    /// The latest message that it has posted, if it repeats. Stored in its own checkpoint section.
+    #[serde(skip)]
+    last_post: Option<MessageId>,
     /// The index and log time at which it ended, and the reason.
     pub ended: Option<(u64, u64, Ending)>,
 }
@@ -144,6 +162,7 @@ impl ScheduleAction {
             Self::Create { text, .. }
             | Self::Update { text, .. }
             | Self::CreateRepeating { text, .. }
+            | Self::CreateRepeatingMessage { text, .. }
             | Self::UpdateRepeating { text, .. } => Some(text.as_str()),
             Self::Cancel(_) | Self::SendNow(_) => None,
         }
@@ -157,6 +176,7 @@ impl ScheduleAction {
             Self::CreateRepeating { .. } => Class(LEVEL_15, TOKEN | GUEST),
             Self::UpdateRepeating { .. } => Class(LEVEL_15, TOKEN | GUEST),
             Self::SendNow(_) => Class(LEVEL_15, TOKEN | GUEST),
+            Self::CreateRepeatingMessage { .. } => Class(LEVEL_19, TOKEN | GUEST),
         }
     }
 }
@@ -198,36 +218,46 @@ impl State {
             revision,
             token,
             session,
+            last_post: None,
             ended: None,
         };
         let revised =
             |item, due_us| Scheduled { due_us, revision, token, session, ended: None, ..item };
+        let create = |to: Option<&Target>, message, thread_only, text, due_us| {
+            let draft = Draft { text, reply_to: message, is_exempt: thread_only };
+            let to = to.map(|to| self.destination(account, to, draft)).transpose()?;
+            Ok(Some(Scheduled { to, thread_only, ..reminder(message, due_us) }))
+        };
+        let rule = |id| self.scheduled.repeats.get(&(account, id)).cloned();
         let (id, item, repeat) = match *action {
             ScheduleAction::Create { ref to, message, thread_only, ref text, due_us } => {
-                let draft = Draft { text, reply_to: message, is_exempt: thread_only };
-                let to = to.as_ref().map(|to| self.destination(account, to, draft)).transpose()?;
-                (revision, Some(Scheduled { to, thread_only, ..reminder(message, due_us) }), None)
+                (revision, create(to.as_ref(), message, thread_only, text, due_us)?, None)
+            }
+            ScheduleAction::CreateRepeatingMessage {
+                ref to,
+                message,
+                thread_only,
+                ref text,
+                due_us,
+                ref repeat,
+            } => {
+                let item = create(Some(to), message, thread_only, text, due_us)?;
+                (revision, item, Some((repeat.clone(), due_us)))
             }
             ScheduleAction::CreateRepeating { message, due_us, ref repeat, .. } => {
-                (revision, Some(reminder(message, due_us)), Some(repeat.clone()))
+                (revision, Some(reminder(message, due_us)), Some((repeat.clone(), due_us)))
             }
             ScheduleAction::Update { id, due_us, .. } => {
-                let repeat = self.repeat_of(account, id).map(|(repeat, _)| repeat.clone());
-                (id, Some(revised(existing(id)?, due_us)), repeat)
+                (id, Some(revised(existing(id)?, due_us)), rule(id).map(|it| (it.0, due_us)))
             }
             ScheduleAction::UpdateRepeating { id, due_us, ref repeat, .. } => {
-                (id, Some(revised(existing(id)?, due_us)), repeat.clone())
+                (id, Some(revised(existing(id)?, due_us)), repeat.clone().map(|it| (it, due_us)))
             }
             ScheduleAction::SendNow(id) => {
-                let item = existing(id)
-                    .ok()
-                    .filter(|it| it.to.is_some())
-                    .ok_or(Rejection::NoSuchScheduled)?;
-                (
-                    id,
-                    Some(Scheduled { revision: item.revision, ..revised(item, entry.clock_us) }),
-                    None,
-                )
+                let item = existing(id).ok().filter(|it| it.to.is_some());
+                let item = item.ok_or(Rejection::NoSuchScheduled)?;
+                let due = Scheduled { revision: item.revision, ..revised(item, entry.clock_us) };
+                (id, Some(due), rule(id))
             }
             ScheduleAction::Cancel(id) => existing(id).map(|_| (id, None, None))?,
         };
@@ -237,7 +267,8 @@ impl State {
                 .map(|id| self.message(account, id))
                 .transpose()?;
             self.check_scheduled(entry, account, item, text)?;
-            if repeat.as_ref().is_some_and(|repeat| item.to.is_some() || !repeat.is_valid()) {
+            let may_repeat = item.to.is_none() || self.has_safe_defaults();
+            if repeat.as_ref().is_some_and(|(repeat, _)| !may_repeat || !repeat.is_valid()) {
                 return Err(Rejection::Malformed);
             }
             self.check_pending_quota(account, id)?;
@@ -255,7 +286,7 @@ impl State {
         entry: Entry,
         (account, id): (AccountId, ScheduledId),
         item: Option<Scheduled>,
-        repeat: Option<Repeat>,
+        repeat: Option<(Repeat, u64)>,
     ) {
         let is_new = id == entry.index;
         let is_full = self.scheduled_by(account).count() >= SCHEDULED_MAX;
@@ -268,7 +299,7 @@ impl State {
         if let Some(item) = item {
             self.scheduled.insert(account, id, item);
             if let Some(repeat) = repeat {
-                self.scheduled.repeats.insert((account, id), (repeat, item.due_us));
+                self.scheduled.repeats.insert((account, id), repeat);
             }
         }
     }

@@ -53,6 +53,8 @@ pub enum Setting {
     LinkPreviews(PreviewScope),
     /// Let web clients keep recent messages on their devices.
     DeviceSnapshots(bool),
+    /// Keep everything that is deleted, replaced or expires. It ends only after the undo period.
+    LegalHold(bool),
 }
 
 impl Setting {
@@ -67,6 +69,7 @@ impl Setting {
             Self::Email(_) | Self::EmailText(_) => LEVEL_15,
             Self::LinkPreviews(_) => limits::LEVEL_16,
             Self::DeviceSnapshots(_) => limits::LEVEL_18,
+            Self::LegalHold(_) => limits::LEVEL_19,
         }
     }
 }
@@ -139,6 +142,7 @@ impl State {
                 let shortens = is_shorter(Some(within_us), self.settings.retention_us);
                 self.perform_or_delay(entry, by, Delayed::TeamRetention { within_us }, shortens);
             }
+            Setting::LegalHold(is_on) => return self.set_legal_hold(entry, by, is_on),
             Setting::UndoWithin { within_us } => self.set_undo_within(entry, by, within_us)?,
             Setting::Push(is_on) => self.enable_push(entry, by, is_on)?,
             Setting::PushText(is_on) => {

@@ -29,6 +29,7 @@ use crate::{
     email::{self, Email},
     emoji,
     erasure::Erasure,
+    export::{self, AuditedExport},
     files::{self, Files, images::Images},
     guests::{self, GuestEnd},
     hash,
@@ -36,6 +37,7 @@ use crate::{
     import::{self, Imported, Imports, claims::Claims},
     inbox,
     invites::{self, Invite},
+    legal_hold::{self, LegalHold},
     level,
     limits::{LEVEL_2, STAMP_US_MAX},
     link_previews::{self, LinkPreviews},
@@ -170,6 +172,9 @@ pub struct State {
     pub(crate) directory_entries: Map<AccountId, sso::directory_entry::StoredEntry>,
     pub(crate) reset_notices: ResetNotices,
     pub(crate) cleanup: Cleanup,
+    pub(crate) legal_hold: LegalHold,
+    /// The filters of each export in the audit log that had any, by the id of its record. They are dropped with it.
+    pub(crate) audited_exports: Map<u64, AuditedExport>,
 }
 
 impl State {
@@ -236,6 +241,8 @@ impl State {
             directory_entries: Map::new(),
             reset_notices: ResetNotices::default(),
             cleanup: Cleanup::default(),
+            legal_hold: LegalHold::default(),
+            audited_exports: Map::new(),
         }
     }
 
@@ -310,7 +317,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
-            highest_node_id offsite directory_entries reset_notices cleanup
+            highest_node_id offsite directory_entries reset_notices cleanup legal_hold audited_exports
         }
     }
 
@@ -533,4 +540,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     cleanup::ERASURES,
     cleanup::FILE_CURSOR,
     cleanup::ORPHANED_FILES,
+    legal_hold::LEGAL_HOLD,
+    legal_hold::KEPT_VERSIONS,
+    export::AUDITED_EXPORTS,
+    scheduled::repeat::LAST_POSTS,
 ];

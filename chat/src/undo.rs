@@ -1,16 +1,19 @@
-//! The undo period: it delays the destructive part of deleting a channel and of shortening a retention.
+//! The undo period: it delays the destructive part of deleting a channel or somebody else's account, of shortening a
+//! retention, and of ending a legal hold.
 //!
 //! Invariants:
 //! - Each [`Subject`] has at most one pending action. A later change of the same setting replaces it.
 //! - No command makes content expire sooner than one period from now, except an owner's discard. Lowering the period
 //!   is therefore delayed too, unless the team has no content yet.
 //! - With a period of 0, nothing is ever pending, and every command has the effect that it had before this feature.
+//!   The exception is a deleted channel: it stays pending until the end of a legal hold, as a deleted account does.
 
 mod channel;
 pub(crate) mod checkpoint;
 mod query;
 
 use alloc::vec::Vec;
+use core::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +41,8 @@ pub const UNDO_WITHIN_US_DEFAULT: u64 = 7 * DAY_US;
 pub const UNDO_WITHIN_US_MAX: u64 = 90 * DAY_US;
 /// Channels that an owner has deleted, and whose undo period has not ended.
 pub const DELETED_CHANNELS_MAX: usize = shrinkable(4_096);
+/// Accounts that an owner has deleted, and whose undo period has not ended.
+pub const DELETED_ACCOUNTS_MAX: usize = shrinkable(1_024);
 
 /// The thing that a pending action changes. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
@@ -52,6 +57,10 @@ pub enum Subject {
     FileRetention,
     /// The undo period itself.
     UndoPeriod,
+    /// The legal hold.
+    LegalHold,
+    /// The existence of a suspended account.
+    Account(AccountId),
 }
 
 /// An action that waits for the end of its undo period. New variants are appended.
@@ -77,6 +86,11 @@ pub(crate) enum Delayed {
     UndoPeriod {
         within_us: u64,
     },
+    EndLegalHold,
+    DeleteAccount {
+        account: AccountId,
+        erase_messages: bool,
+    },
 }
 
 impl Delayed {
@@ -87,6 +101,8 @@ impl Delayed {
             Self::TeamRetention { .. } => Subject::TeamRetention,
             Self::FileRetention { .. } => Subject::FileRetention,
             Self::UndoPeriod { .. } => Subject::UndoPeriod,
+            Self::EndLegalHold => Subject::LegalHold,
+            Self::DeleteAccount { account, .. } => Subject::Account(account),
         }
     }
 }
@@ -143,8 +159,7 @@ impl Undo {
     }
 
     pub(crate) fn withdraw_retentions(&mut self) {
-        self.pending
-            .retain(|it| matches!(it.action.subject(), Subject::Channel(_) | Subject::UndoPeriod));
+        self.pending.retain(|it| !it.action.subject().is_retention());
         self.is_restored &= self.pending.len() > 0;
     }
 
@@ -189,7 +204,7 @@ impl Undo {
     }
 
     pub(crate) fn periods(&self) -> impl Iterator<Item = Period> {
-        self.pending.values().filter_map(|it| it.period)
+        self.pending.values().filter_map(|it| it.period).filter(|it| it.length_us > 0)
     }
 
     /// The team retention that is pending, if any.
@@ -246,17 +261,37 @@ impl State {
         Ok(())
     }
 
-    /// Delays a destructive action if there is an undo period, and otherwise performs it.
+    /// Whether a destructive action on this subject would have to wait.
+    const fn delays(&self, subject: Subject) -> bool {
+        self.undo.within_us > 0 || self.waits_for_hold(subject)
+    }
+
+    const fn waits_for_hold(&self, subject: Subject) -> bool {
+        matches!(subject, Subject::Channel(_) | Subject::Account(_)) && self.keeps_content()
+    }
+
+    /// Checks that the deletion of this account can be pending. It never skips its period for lack of room.
+    pub(crate) fn check_deleted_accounts(&self, account: AccountId) -> Result<(), Rejection> {
+        let others = self.deleted_accounts().filter(|it| *it != account);
+        (others.count() < DELETED_ACCOUNTS_MAX).ok_or(Rejection::TooManyDeletedAccounts)
+    }
+
+    fn deleted_accounts(&self) -> impl Iterator<Item = AccountId> {
+        let from = self.undo.pending.after(Bound::Included(&Subject::Account(AccountId(0))));
+        from.map_while(|(subject, _)| subject.account())
+    }
+
+    /// Delays a destructive action if it must wait. Otherwise performs it, and returns its event.
     pub(crate) fn perform_or_delay(
         &mut self,
         entry: Entry,
         by: AccountId,
         action: Delayed,
         is_destructive: bool,
-    ) {
+    ) -> Option<Event> {
         let subject = action.subject();
-        if !is_destructive || self.undo.within_us == 0 {
-            return self.perform(action);
+        if !is_destructive || !self.delays(subject) {
+            return self.perform(entry, action);
         }
         // A script that sets the same value every day must not postpone it forever.
         if self.undo.pending.get(&subject).is_none_or(|pending| pending.action != action) {
@@ -270,9 +305,10 @@ impl State {
                 .map(|_| Period { since_us: entry.time_us, length_us: self.undo.within_us });
             self.undo.pending.insert(subject, Pending { id, by, due_us, action, period });
         }
+        None
     }
 
-    fn perform(&mut self, action: Delayed) {
+    fn perform(&mut self, entry: Entry, action: Delayed) -> Option<Event> {
         self.undo.withdraw(action.subject());
         match action {
             Delayed::DeleteChannel { channel, .. } => {
@@ -288,7 +324,15 @@ impl State {
                 self.files.limits.keep = FileRetention::For { within_us };
             }
             Delayed::UndoPeriod { within_us } => self.undo.within_us = within_us,
+            Delayed::EndLegalHold => {
+                self.legal_hold.is_on = false;
+                return Some(Event::TeamChanged { index: entry.index });
+            }
+            Delayed::DeleteAccount { account, erase_messages } => {
+                return self.remove_account(entry, account, erase_messages).ok()?.1;
+            }
         }
+        self.channel_event(entry, action)
     }
 
     /// Withdraws a pending action. A deleted channel returns, under `name` if there is one.
@@ -322,7 +366,7 @@ impl State {
         Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
     }
 
-    /// The settings whose pending change this account has requested. A deleted channel is none.
+    /// The pending actions that this account has requested, except deleted channels.
     pub(crate) fn changes_by(&self, account: AccountId) -> Vec<Subject> {
         let own = self.undo.pending.iter().filter(|(_, it)| it.by == account).map(|(it, _)| *it);
         own.filter(|it| self.has_safe_defaults() && !matches!(it, Subject::Channel(_))).collect()
@@ -348,18 +392,22 @@ impl State {
         password_generation: u32,
     ) -> ExecResult {
         let action = self.visible_pending(by, id)?.action;
-        // Lowering the period frees no space, and would take the protection from every later action.
-        if self.account_known(by).role != Role::Owner || action.subject() == Subject::UndoPeriod {
+        // A stolen account must not be able to skip the end of a hold, or to lower the period for every later action.
+        if self.account_known(by).role != Role::Owner || !action.subject().deletes() {
             return Err(Rejection::NotAllowed);
         }
+        // During a hold, no discard would free any space.
+        self.check_no_legal_hold()?;
         self.check_generation(by, password_generation)?;
         self.audit_ending(entry, by, action.subject(), true);
-        self.perform(action);
-        Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+        Ok((CommandResponse::SettingChanged, self.perform(entry, action)))
     }
 
     /// Whether an action's period has ended. A confirmed date ends none.
     fn is_undo_over(&self, pending: &Pending, time: ExpiryTime) -> bool {
+        if self.waits_for_hold(pending.action.subject()) {
+            return false;
+        }
         if let Some(period) = pending.period {
             return self.uptime.has_ended(period, time.unlogged_us);
         }
@@ -372,8 +420,7 @@ impl State {
         if self.undo.is_restored || !self.is_undo_over(&pending, entry.clock_us.into()) {
             return Err(Rejection::TimeInvalid);
         }
-        self.perform(action);
-        Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+        Ok((CommandResponse::SettingChanged, self.perform(entry, action)))
     }
 
     /// Gives every action in a restored cluster a whole period again.
@@ -408,7 +455,25 @@ impl Subject {
     pub(crate) const fn channel(self) -> Option<ConversationId> {
         match self {
             Self::Channel(id) | Self::ChannelRetention(id) => Some(id),
-            Self::TeamRetention | Self::FileRetention | Self::UndoPeriod => None,
+            Self::TeamRetention
+            | Self::FileRetention
+            | Self::UndoPeriod
+            | Self::LegalHold
+            | Self::Account(_) => None,
         }
+    }
+
+    pub(crate) const fn account(self) -> Option<AccountId> {
+        if let Self::Account(account) = self { Some(account) } else { None }
+    }
+
+    const fn is_retention(self) -> bool {
+        matches!(self, Self::ChannelRetention(_) | Self::TeamRetention | Self::FileRetention)
+    }
+
+    /// Whether the action makes content unreadable, which is then erased.
+    #[must_use]
+    pub const fn deletes(self) -> bool {
+        self.is_retention() || matches!(self, Self::Channel(_) | Self::Account(_))
     }
 }

@@ -12,9 +12,11 @@ use crate::{
     AccountId, AuditAction, CommandResponse, Rejection, State,
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
+    audit::GroupChange,
     checkpoint::section::{Section, all, item},
     command::class::{Class, ERASES, NONE, RESERVE, TOKEN},
     limits::{self, LEVEL_14, shrinkable},
+    name::Name,
     permissions::Permission,
     persistent_map::Map,
 };
@@ -52,7 +54,7 @@ impl UserGroupAction {
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 struct UserGroup {
     name: String,
-    /// It may include accounts that have been deleted since.
+    /// Ascending. It may include accounts that have been deleted since.
     members: Vec<AccountId>,
     bot: Option<AccountId>,
 }
@@ -74,6 +76,17 @@ pub struct UserGroupView {
     pub bot: Option<String>,
 }
 
+impl UserGroup {
+    fn has(&self, account: AccountId) -> bool {
+        self.members.binary_search(&account).is_ok()
+    }
+
+    /// The number of members that `other` lacks.
+    fn count_not_in(&self, other: &Self) -> u32 {
+        self.members.iter().filter(|it| !other.has(**it)).map(|_| 1).sum()
+    }
+}
+
 impl UserGroups {
     pub(crate) fn name(&self, id: AccountId) -> Option<String> {
         self.by_id.get(&id).map(|group| group.name.clone())
@@ -81,6 +94,20 @@ impl UserGroups {
 
     pub(crate) fn members(&self, id: AccountId) -> Option<&[AccountId]> {
         self.by_id.get(&id).map(|group| group.members.as_slice())
+    }
+
+    /// The groups that have this member.
+    pub(crate) fn of(&self, account: AccountId) -> impl Iterator<Item = AccountId> {
+        let groups = self.by_id.iter().filter(move |(_, it)| it.has(account));
+        groups.map(|(id, _)| *id)
+    }
+
+    pub(crate) fn remove_member(&mut self, account: AccountId) {
+        for id in self.of(account).collect::<Vec<_>>() {
+            if let Some(group) = self.by_id.get_mut(&id) {
+                Arc::make_mut(group).members.retain(|it| *it != account);
+            }
+        }
     }
 
     fn insert(&mut self, id: AccountId, group: UserGroup) {
@@ -131,8 +158,23 @@ impl State {
             UserGroupAction::Delete => group.map(|_| None)?,
         };
         // A script that sets the same members every minute must not fill the audit log.
-        if changed.as_ref() != self.user_groups.by_id.get(&id).map(Arc::as_ref) {
-            self.audit(entry, by, AuditAction::UserGroup { group: id, deleted: changed.is_none() });
+        let before = self.user_groups.by_id.get(&id).map(Arc::as_ref);
+        if changed.as_ref() != before {
+            let change = match (before, &changed) {
+                (None, _) => GroupChange::Created,
+                (_, None) => GroupChange::Deleted,
+                (Some(old), Some(new)) if old.bot != new.bot => GroupChange::Bot,
+                (Some(old), Some(new)) => GroupChange::Members {
+                    added: new.count_not_in(old),
+                    removed: old.count_not_in(new),
+                },
+            };
+            let action = if self.has_safe_defaults() && limits::is_name(name) {
+                AuditAction::UserGroupChanged { name: Name::new(name), change }
+            } else {
+                AuditAction::UserGroup { group: id, deleted: changed.is_none() }
+            };
+            self.audit(entry, by, action);
         }
         if let Some(group) = changed {
             self.user_groups.insert(id, group);

@@ -1,14 +1,18 @@
-//! Account deletion. Like a password change, it requires the current password.
+//! Account deletion. Deleting one's own account requires the password. An owner can delete a suspended account,
+//! which takes effect after the undo period.
 
 use alloc::vec::Vec;
 
 use crate::{
     apply::{Entry, ExecResult},
+    audit::AuditAction,
     id::AccountId,
     messages::store::Authorship,
     outcome::{CommandResponse, Event},
+    permissions::Permission,
     rejection::Rejection,
     state::State,
+    undo::Delayed,
 };
 
 impl State {
@@ -25,7 +29,27 @@ impl State {
         if self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
+        self.check_no_legal_hold()?;
         self.remove_account(entry, account, erase_messages)
+    }
+
+    /// Deletes somebody else's suspended account after the undo period. Unsuspending it withdraws that.
+    pub(crate) fn delete_user(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        user: &str,
+        erase_messages: bool,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::DeleteUser)?;
+        let account = self.existing_user(user)?;
+        self.check_not_bot(account)?;
+        self.account_known(account).suspended.ok_or(Rejection::NotSuspended)?;
+        self.check_no_legal_hold()?;
+        self.check_deleted_accounts(account)?;
+        self.audit(entry, by, AuditAction::AccountDeleted { account, erase_messages });
+        let action = Delayed::DeleteAccount { account, erase_messages };
+        Ok((CommandResponse::SettingChanged, self.perform_or_delay(entry, by, action, true)))
     }
 
     pub(crate) fn remove_account(
@@ -81,6 +105,7 @@ impl State {
     }
 
     /// Removes what the state stores about a deleted account outside its conversations.
+    #[expect(clippy::too_many_lines, reason = "it names every field of the state")]
     fn remove_personal_data(&mut self, account: AccountId) {
         let Self {
             identities,
@@ -124,6 +149,9 @@ impl State {
             imports: _,
             notices: _,
             user_groups: _,
+            audited_exports: _,
+            // No account is deleted while this keeps anything.
+            legal_hold: _,
             // Nothing here belongs to an account.
             position: _,
             level: _,

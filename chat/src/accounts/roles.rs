@@ -10,6 +10,7 @@ use crate::{
     permissions::Permission,
     rejection::Rejection,
     state::State,
+    undo::Subject,
 };
 
 impl State {
@@ -72,12 +73,7 @@ impl State {
         user: &str,
         suspended: bool,
     ) -> ExecResult {
-        self.check_permission(by, Permission::Suspend)?;
-        let account = self.existing_user(user)?;
-        self.check_permission_on(by, Permission::Suspend, account)?;
-        if account == by {
-            return Err(Rejection::OwnAccount);
-        }
+        let account = self.suspendable(by, user)?;
         if self.account_known(account).suspended == suspended {
             return Ok((CommandResponse::SettingChanged, None));
         }
@@ -96,6 +92,14 @@ impl State {
         ))
     }
 
+    /// Looks up another account that `by` may suspend and unsuspend.
+    pub(crate) fn suspendable(&self, by: AccountId, user: &str) -> Result<AccountId, Rejection> {
+        self.check_permission(by, Permission::Suspend)?;
+        let account = self.existing_user(user)?;
+        self.check_permission_on(by, Permission::Suspend, account)?;
+        if account == by { Err(Rejection::OwnAccount) } else { Ok(account) }
+    }
+
     pub(crate) fn set_suspended(&mut self, account: AccountId, suspended: bool) {
         self.accounts.update_role_or_suspension(account, |account| account.suspended = suspended);
         self.record_suspension(account);
@@ -104,6 +108,8 @@ impl State {
         if suspended {
             self.revoke_links_by(account);
             self.withdraw_invites_after_suspension(account);
+        } else {
+            self.undo.withdraw(Subject::Account(account));
         }
     }
 

@@ -2,8 +2,9 @@
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-use super::{AuditAction, BotChange};
+use super::AuditAction;
 use crate::{
+    export::ExportView,
     id::{AccountId, ConversationId},
     limits,
     name::Name,
@@ -31,6 +32,8 @@ pub struct AuditView {
     pub team_name: Option<String>,
     /// The username of a bot's new manager.
     pub manager: Option<String>,
+    /// The filters of an export that had any.
+    pub export: Option<ExportView>,
 }
 
 impl State {
@@ -39,17 +42,6 @@ impl State {
         let is_private =
             self.has_conversation(id) && self.conversation_known(id).is_private_channel();
         self.channel_name(id).filter(|_| !is_private)
-    }
-
-    /// The channels that were made private, each with the id of that record and its last public name.
-    fn last_public_names(&self) -> BTreeMap<ConversationId, (u64, Name)> {
-        let names = self.audit.iter().filter_map(|(id, audited)| {
-            let AuditAction::MadePrivate { conversation, name } = audited.action else {
-                return None;
-            };
-            Some((conversation, (*id, name)))
-        });
-        names.collect()
     }
 
     /// The audit log before the entry `before`, newest first.
@@ -65,34 +57,28 @@ impl State {
         self.check_permission(reader, Permission::ViewAuditLog)?;
         let limit = limits::page(limit)?;
         let before = before.unwrap_or(u64::MAX);
-        let public_names = self.last_public_names();
-        let channel_name = |id, index| match public_names.get(&id) {
-            Some((until, name)) if index <= *until => Some(name.as_str().into()),
-            Some(_) | None => self.audited_channel_name(id),
-        };
-        let older = self.audit.iter().rev().skip_while(|(index, _)| **index >= before);
-        let views = older.take(limit).map(|(&index, audited)| {
+        // A record shows the next name that was stored, which is the one that the channel had at its time.
+        let mut names = BTreeMap::new();
+        let newest_first = self.audit.iter().rev().map(|(&index, audited)| {
+            names.extend(audited.action.named_channel());
             let (account, conversation) = audited.action.affected();
-            let manager =
-                if let AuditAction::Bot { change: BotChange::Transferred { manager }, .. } =
-                    audited.action
-                {
-                    self.name(manager)
-                } else {
-                    None
-                };
-            AuditView {
-                manager,
-                index,
-                time_us: audited.time_us,
-                by: self.name(audited.by).unwrap_or_default(),
-                action: audited.action,
-                user: account.and_then(|account| {
-                    self.name(account).or_else(|| self.user_groups.name(account))
-                }),
-                channel: conversation.and_then(|id| channel_name(id, index)),
-                team_name: self.team_names.audited.get(&index).cloned(),
-            }
+            (index, audited, account, conversation.map(|id| (id, names.get(&id).copied())))
+        });
+        let channel_name = |(id, name): (_, Option<Name>)| {
+            name.map(|it| it.as_str().into()).or_else(|| self.audited_channel_name(id))
+        };
+        let older = newest_first.skip_while(|(index, ..)| *index >= before);
+        let views = older.take(limit).map(|(index, audited, account, conversation)| AuditView {
+            manager: audited.action.manager().and_then(|id| self.name(id)),
+            export: self.audited_exports.get(&index).map(|it| it.view(self)),
+            index,
+            time_us: audited.time_us,
+            by: self.name(audited.by).unwrap_or_default(),
+            action: audited.action,
+            user: account
+                .and_then(|account| self.name(account).or_else(|| self.user_groups.name(account))),
+            channel: conversation.and_then(channel_name),
+            team_name: self.team_names.audited.get(&index).cloned(),
         });
         Ok(views.collect())
     }

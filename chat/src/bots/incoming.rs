@@ -188,6 +188,13 @@ impl State {
         hooks.into_iter()
     }
 
+    /// Whether a webhook of this bot can post to its channel.
+    pub(crate) fn hook_posts(&self, bot: AccountId, channel: ConversationId) -> bool {
+        self.is_active(bot)
+            && self.is_member(bot, channel)
+            && !self.conversation_known(channel).is_archived()
+    }
+
     fn hook_view(
         &self,
         id: SessionId,
@@ -200,9 +207,7 @@ impl State {
             label: hook.label.clone(),
             bot: self.account_known(hook.account).name.clone(),
             channel: self.channel_name(channel).filter(|_| shows_channel),
-            is_active: self.is_active(hook.account)
-                && self.is_member(hook.account, channel)
-                && !self.conversation_known(channel).is_archived(),
+            is_active: self.hook_posts(hook.account, channel),
             created_us: hook.created_us,
             used_us: hook.used_us,
         }

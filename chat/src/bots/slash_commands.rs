@@ -14,6 +14,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::{AccountId, SessionId},
     limits,
+    name::Name,
     outcome::CommandResponse,
     rejection::Rejection,
     sealed::Sealed,
@@ -78,7 +79,7 @@ impl State {
             Some(_) | None => {}
         }
         self.slash_commands.insert(name.clone(), command);
-        self.audit_bot(entry, by, bot, BotChange::CommandSet);
+        self.audit_command(entry, by, (bot, name), false);
         Ok((CommandResponse::SettingChanged, None))
     }
 
@@ -91,8 +92,25 @@ impl State {
         let bot = self.slash_commands.get(name).ok_or(Rejection::NoSuchCommand)?.bot;
         self.check_manager(by, bot)?;
         self.slash_commands.remove(name);
-        self.audit_bot(entry, by, bot, BotChange::CommandRemoved);
+        self.audit_command(entry, by, (bot, name), true);
         Ok((CommandResponse::SettingChanged, None))
+    }
+
+    fn audit_command(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        (bot, name): (AccountId, &str),
+        removed: bool,
+    ) {
+        let change = if self.has_safe_defaults() && limits::is_name(name) {
+            BotChange::Command { name: Name::new(name), removed }
+        } else if removed {
+            BotChange::CommandRemoved
+        } else {
+            BotChange::CommandSet
+        };
+        self.audit_bot(entry, by, bot, change);
     }
 
     /// Whether the caller's session id is that of a command of this bot, which is not suspended.

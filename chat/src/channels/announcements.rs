@@ -4,6 +4,7 @@ use crate::{
     AccountId, AuditAction, CommandResponse, ConversationId, Event, Rejection, State,
     api_tokens::{TokenScope, scope::Credential},
     apply::{Caller, Entry, ExecResult},
+    audit::ChannelChange,
     checkpoint::section::{Section, all, item},
     command::BotAction,
     permissions::ChannelPermission,
@@ -18,8 +19,12 @@ impl State {
         enabled: bool,
     ) -> ExecResult {
         let id = self.check_may_restrict_posting(by, channel)?;
+        if !self.has_safe_defaults() {
+            self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
+        } else if enabled != self.is_announcement(id) {
+            self.audit_channel(entry, by, id, ChannelChange::Announcement(enabled));
+        }
         self.channel_known_mut(id).ok_or(Rejection::NotAllowed)?.is_announcement = enabled;
-        self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
         Ok((
             CommandResponse::SettingChanged,
             Some(Event::Channel { index: entry.index, conversation: id }),

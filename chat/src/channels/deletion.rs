@@ -60,7 +60,7 @@ impl State {
     pub(crate) fn delete_channel(&mut self, entry: Entry, by: AccountId, name: &str) -> ExecResult {
         let id = self.visible_channel(by, name)?;
         self.check_channel_permission(by, ChannelPermission::Delete, id)?;
-        self.check_deleted_channels()?;
+        self.check_deleted_channels(id)?;
         let private = self.conversation_known(id).is_private_channel();
         self.record_members(entry, id);
         // Admins read the audit log, and must not learn the name of a private channel from it.

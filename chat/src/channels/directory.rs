@@ -47,6 +47,8 @@ pub struct ChannelView {
     pub is_default: bool,
     /// The retention period in microseconds, or `None` for forever.
     pub retention_us: Option<u64>,
+    /// Whether a legal hold keeps what is deleted or expires.
+    pub is_held: bool,
     /// `seq` of its last message; 0 without one.
     pub last_seq: u64,
 }
@@ -158,6 +160,7 @@ impl State {
                 people: self.group_participants(reader, id),
                 is_default: self.default_channels.contains_key(&id),
                 retention_us: self.retention_us(id),
+                is_held: self.has_legal_hold(),
                 last_seq: conversation.posts.last_seq(),
             }),
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
-    audit::AuditAction,
+    audit::{AuditAction, ChannelChange},
     checkpoint::section::{Section, all, item},
     conversations::Conversation,
     id::{AccountId, ConversationId},
@@ -78,34 +78,51 @@ impl State {
         if let Some(keep) = change.keep {
             self.set_channel_retention(entry, by, id, keep)?;
         }
-        self.record_changes(id, by, change);
+        self.record_changes(entry, by, id, change);
         self.update_channel(id, change, renamed.map(|name| &**name));
-        let action = match change.keep.filter(|_| self.level >= limits::LEVEL_15) {
-            Some(keep) => AuditAction::ChannelRetentionSet { conversation: id, keep },
-            None => AuditAction::ChannelSet { conversation: id },
-        };
-        self.audit_in(entry, by, id, action);
+        if !self.has_safe_defaults() {
+            let action = match change.keep.filter(|_| self.level >= limits::LEVEL_15) {
+                Some(keep) => AuditAction::ChannelRetentionSet { conversation: id, keep },
+                None => AuditAction::ChannelSet { conversation: id },
+            };
+            self.audit_in(entry, by, id, action);
+        }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
     }
 
-    /// Records a notice for each setting that is about to change.
-    fn record_changes(&mut self, id: ConversationId, by: AccountId, change: &SetChannel) {
+    /// Records each setting that is about to change, as a notice and in the audit log.
+    fn record_changes(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        id: ConversationId,
+        change: &SetChannel,
+    ) {
         let Some(channel) = self.channel_at(id) else { return };
+        let name = change.name.clone().filter(|name| *name != channel.name);
+        let topic = change.topic.as_ref().filter(|topic| **topic != channel.topic);
+        let archived = change.archived.filter(|archived| *archived != channel.archived);
+        let is_default =
+            change.is_default.filter(|it| *it != self.default_channels.contains_key(&id));
+        // The rename is last, because all of them are audited under the former name.
+        let audited = [
+            topic.map(|_| ChannelChange::Topic),
+            archived.map(ChannelChange::Archived),
+            is_default.map(ChannelChange::Default),
+            change.keep.map(ChannelChange::Retention),
+            name.as_deref().map(Name::new).map(ChannelChange::Renamed),
+        ];
         let kinds = [
-            change.name.clone().filter(|name| *name != channel.name).map(NoticeKind::Renamed),
-            change
-                .topic
-                .as_ref()
-                .filter(|topic| **topic != channel.topic)
-                .map(|_| NoticeKind::Topic),
-            change
-                .archived
-                .filter(|archived| *archived != channel.archived)
-                .map(NoticeKind::Archived),
+            name.map(NoticeKind::Renamed),
+            topic.map(|_| NoticeKind::Topic),
+            archived.map(NoticeKind::Archived),
         ];
         for kind in kinds.into_iter().flatten() {
             self.record_notice(id, by, kind);
+        }
+        for change in audited.into_iter().flatten() {
+            self.audit_channel(entry, by, id, change);
         }
     }
 

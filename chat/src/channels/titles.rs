@@ -7,6 +7,7 @@ use super::{Channel, NewChannel, SetChannel};
 use crate::{
     AccountId, ConversationId, Rejection, State,
     apply::{Entry, ExecResult},
+    audit::ChannelChange,
     checkpoint::section::{Section, all, channels, item},
     import::free_name,
     limits,
@@ -64,6 +65,7 @@ impl State {
         if self.channel_title(id) != title {
             self.replace_title(id, title);
             self.record_notice(id, by, NoticeKind::Title);
+            self.audit_channel(entry, by, id, ChannelChange::Title);
         }
         Ok(changed)
     }

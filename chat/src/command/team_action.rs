@@ -12,7 +12,9 @@ use crate::{
     guests::GuestTerms,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
+    limits::{
+        LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18, LEVEL_19,
+    },
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -214,6 +216,27 @@ pub enum TeamAction {
         /// The new one, in lowercase.
         name: String,
     },
+    /// Suspend a person, remove them from all user groups, and transfer their bots.
+    Offboard {
+        /// The username.
+        user: String,
+        /// The new manager of the bots. By default, an owner gets them, and an admin leaves them unmanaged.
+        to: Option<String>,
+    },
+    /// Delete a suspended account after the undo period.
+    DeleteUser {
+        /// The username.
+        user: String,
+        /// Whether its messages are deleted too.
+        erase_messages: bool,
+    },
+    /// Stop a repeating message that has posted in a channel.
+    StopRepeating {
+        /// The channel's name.
+        channel: String,
+        /// The scheduled item.
+        id: u64,
+    },
 }
 
 impl TeamAction {
@@ -256,6 +279,9 @@ impl TeamAction {
             Self::RemovePreviews(_) => Class(LEVEL_16, TOKEN | GUEST | RESERVE),
             Self::MakePrivate { .. } => Class(LEVEL_17, RESERVE),
             Self::RenameUser { .. } => Class(LEVEL_18, ERASES),
+            Self::Offboard { .. } => Class(LEVEL_19, RESERVE),
+            Self::DeleteUser { .. } => Class(LEVEL_19, RESERVE),
+            Self::StopRepeating { .. } => Class(LEVEL_19, RESERVE),
         }
     }
 
@@ -326,6 +352,13 @@ impl State {
             TeamAction::DeleteChannel { channel } => self.delete_channel(entry, by, channel),
             TeamAction::MakePrivate { channel } => self.make_private(entry, by, channel),
             TeamAction::RenameUser { user, name } => self.rename_user(entry, by, user, name),
+            TeamAction::Offboard { user, to } => self.offboard(entry, by, user, to.as_deref()),
+            TeamAction::DeleteUser { user, erase_messages } => {
+                self.delete_user(entry, by, user, *erase_messages)
+            }
+            TeamAction::StopRepeating { channel, id } => {
+                self.stop_repeating(entry, by, channel, *id)
+            }
             TeamAction::SetTeamName { name } => self.set_team_name(entry, by, name),
             TeamAction::AcceptInvite { token_hash } => self.accept_invite(entry, by, token_hash),
             TeamAction::DropSecrets { keep } => {

@@ -284,7 +284,11 @@ impl State {
     pub(crate) fn file_tick(&mut self, entry: Entry, tick: FileTick) -> Applied {
         let old: Vec<FileId> = self
             .files
-            .old(|period_us| self.aged_upto_us(period_us, self.expiry_time(entry)), tick.upto)
+            .old(
+                |period_us| self.aged_upto_us(period_us, self.expiry_time(entry)),
+                self.has_legal_hold(),
+                tick.upto,
+            )
             .take(TICK_FILES_MAX)
             .collect();
         for file in old {

@@ -82,7 +82,7 @@ pub struct LargeFile {
 }
 
 impl File {
-    fn view(&self, id: FileId) -> FileView {
+    pub(crate) fn view(&self, id: FileId) -> FileView {
         FileView {
             id,
             name: self.name.clone(),
@@ -235,7 +235,11 @@ impl State {
         let time = time.into();
         let old = self
             .files
-            .old(|period_us| self.aged_upto_us(period_us, time), FileId(u64::MAX))
+            .old(
+                |period_us| self.aged_upto_us(period_us, time),
+                self.has_legal_hold(),
+                FileId(u64::MAX),
+            )
             .take(TICK_FILES_MAX);
         old.max().map(|upto| FileTick { upto })
     }

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     bots::cards::Card,
     command::class::{Class, NONE, RESERVE},
+    export::ExportQuery,
     id::{AccountId, ConversationId, FileId, SessionId, TokenHash},
-    limits::{COMMAND_BYTES_MAX, LEVEL_13, LEVEL_17, REACTIONS_MAX, TOPIC_BYTES_MAX},
+    limits::{COMMAND_BYTES_MAX, LEVEL_13, LEVEL_17, LEVEL_19, REACTIONS_MAX, TOPIC_BYTES_MAX},
     profiles::about::SetAbout,
 };
 
@@ -55,6 +56,13 @@ pub enum ImportAction {
         /// At most [`IMPORTED_PROFILES_MAX`](crate::import::IMPORTED_PROFILES_MAX).
         profiles: Vec<(AccountId, SetAbout)>,
     },
+    /// Record an export with filters, or with deleted content.
+    RecordQueriedExport {
+        /// Whether it includes other people's private conversations.
+        private: bool,
+        /// The filters.
+        query: ExportQuery,
+    },
 }
 
 impl ImportAction {
@@ -66,6 +74,7 @@ impl ImportAction {
             // People save content before they delete it.
             Self::RecordExport { .. } => Class(LEVEL_13, RESERVE),
             Self::SetProfiles { .. } => Class(LEVEL_17, NONE),
+            Self::RecordQueriedExport { .. } => Class(LEVEL_19, RESERVE),
         }
     }
 }

@@ -4,7 +4,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 
 use crate::{
     apply::Entry,
-    audit::AuditAction,
+    audit::{AuditAction, ChannelChange},
     channels::{Channel, GROUP_MAX},
     conversations::{Conversation, Kind, Member, pair},
     id::{AccountId, ConversationId},
@@ -143,13 +143,17 @@ impl State {
         name: &str,
     ) -> Result<(), Rejection> {
         let renamed = self.free_channel_name(&with_suffix(name, REPLACED_SUFFIX))?;
+        if self.has_safe_defaults() {
+            self.audit_channel(entry, by, id, ChannelChange::Renamed(Name::new(&renamed)));
+        } else {
+            self.audit(entry, by, AuditAction::ChannelSet { conversation: id });
+        }
         self.channels.remove(name.as_bytes());
         self.channels.insert(Name::new(&renamed), id);
         if let Some(channel) = self.channel_known_mut(id) {
             channel.name = renamed;
         }
         self.record_rename(id);
-        self.audit(entry, by, AuditAction::ChannelSet { conversation: id });
         Ok(())
     }
 

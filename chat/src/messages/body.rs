@@ -2,7 +2,7 @@
 //! shown. The check is independent of replication, so a node that holds entries of another history leaks nothing.
 
 use crate::{
-    command::{Body, Command, Target},
+    command::{Command, Target},
     conversations::Kind,
     id::AccountId,
     messages::history::MessageMeta,
@@ -19,7 +19,7 @@ impl State {
                 == (at.conversation, at.seq, at.author);
             return command.text().filter(|_| belongs);
         }
-        if let Body::Due(due) = command.body() {
+        if let Some(due) = command.body().due() {
             return command.text().filter(|_| self.is_body_of(due, at));
         }
         let (account, action) = command.body().action()?;

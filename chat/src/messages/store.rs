@@ -375,6 +375,11 @@ impl Posts {
         chunk.posts(first).take_while(&predicate).last().map(|post| self.erased.shown(post))
     }
 
+    /// The number of messages before this log time.
+    pub(crate) fn count_before(&self, time_us: u64) -> u64 {
+        self.last_where(|post| post.time_us < time_us).map_or(0, |post| post.seq)
+    }
+
     /// The first message whose id is above `index`.
     pub(crate) fn first_after(&self, index: u64) -> Option<Post> {
         if self.last_index() <= index {

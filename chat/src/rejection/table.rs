@@ -9,13 +9,15 @@ use crate::{
     api_tokens,
     bots::{self, outgoing, slash_commands},
     channels::titles::TITLE_BYTES_MAX,
-    email, limits,
+    email,
+    export::FILTER_NAMES_MAX,
+    limits,
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     push,
     rejection::Kind,
     scheduled::SCHEDULED_MAX,
     sso,
-    undo::{DELETED_CHANNELS_MAX, UNDO_WITHIN_US_MAX},
+    undo::{DELETED_ACCOUNTS_MAX, DELETED_CHANNELS_MAX, UNDO_WITHIN_US_MAX},
     user_groups::{USER_GROUP_MEMBERS_MAX, USER_GROUPS_MAX},
 };
 
@@ -592,4 +594,17 @@ rejections! {
     ResetNotMailable: Conflict, "reset_not_mailable",
         "the account has no confirmed e-mail address, or depends on single sign-on",
         "an owner can create a link with `chatctl admin reset-password USER`";
+    LegalHold: Conflict, "legal_hold",
+        "no account can be deleted and no deletion can be completed during a legal hold",
+        "an admin can suspend an account instead; ask an owner when the hold ends";
+    NotSuspended: Conflict, "not_suspended",
+        "only a suspended account can be deleted by an owner", "run `chatctl admin offboard USER` first";
+    TooManyDeletedAccounts: Conflict, "too_many_deleted_accounts",
+        at_most(DELETED_ACCOUNTS_MAX, "deleted accounts in their undo period"),
+        "delete this one when the period of another one has ended";
+    ExportFilterInvalid: OutOfBounds, "export_filter_invalid",
+        format!("an export's start must be before its end, and it can name at most {FILTER_NAMES_MAX} people and as many channels"),
+        "check that `after` is earlier than `before`, or split the export";
+    ScheduledStopped: Conflict, "scheduled_stopped",
+        "a moderator has stopped this repeating message", "ask the channel's moderators before you schedule it again";
 }

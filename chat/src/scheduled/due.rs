@@ -1,7 +1,7 @@
 //! Posting what is due. The leader proposes a [`Due`] until it sees the effect, and the fold decides.
 //!
 //! Invariants:
-//! - A revision is posted at most once, never before its time, and with the permissions of that moment.
+//! - A revision, or each occurrence of one that repeats, is posted at most once, never before its time, and with the permissions of that moment.
 //! - An account's items take effect in the order of their times, except that a message waits for the end of its
 //!   conversation's import.
 //! - The `Due` entry is the message's body, because the search index assumes that no older entry becomes one.
@@ -10,9 +10,9 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Destination, Ending, Scheduled, ScheduledId};
+use super::{Destination, Ending, Scheduled, ScheduledId, check_time};
 use crate::{
-    AccountId, CommandResponse, ConversationId, Event, MessageMeta, Rejection, State,
+    AccountId, CommandResponse, ConversationId, Event, MessageId, MessageMeta, Rejection, State,
     apply::{Entry, ExecResult},
     limits::LEVEL_15,
     mentions::Recipients,
@@ -96,15 +96,30 @@ impl State {
         Ok(item)
     }
 
-    /// Ends an item. For a repeating reminder, this is the last time.
-    pub(crate) fn apply_due(&mut self, entry: Entry, due: &Due) -> ExecResult {
+    /// Posts or fires an item. A repeating message that is posted is due again at `next_us`. Any other item ends.
+    pub(crate) fn apply_due(
+        &mut self,
+        entry: Entry,
+        due: &Due,
+        next_us: Option<u64>,
+    ) -> ExecResult {
         let Due { account, id, .. } = *due;
         let item = self.item_due_next(entry, (account, id), due.revision, due.to)?;
+        if let Some(next_us) = next_us {
+            self.repeat_of(account, id).and(item.to).ok_or(Rejection::NoSuchScheduled)?;
+            check_time(entry, next_us)?;
+        }
         let mut ending = Ending::Reminded;
         if let Some(to) = item.to {
+            let posted = self.post_scheduled(entry, due, &item, to);
+            if let (Ok(_), Some(due_us)) = (posted, next_us) {
+                let last_post = Some(MessageId(entry.index));
+                self.scheduled.insert(account, id, Scheduled { due_us, last_post, ..item });
+                return posted;
+            }
             // One of the two copies of the text is dead now, whatever the outcome.
             self.erasure.record_deletion(entry.time_us);
-            match self.post_scheduled(entry, due, &item, to) {
+            match posted {
                 Ok(sent) => {
                     self.scheduled.remove(due.account, id);
                     return Ok(sent);
@@ -112,12 +127,20 @@ impl State {
                 Err(rejection) => ending = Ending::Failed(rejection),
             }
         }
+        Ok(self.end_scheduled(entry, (account, id), item, ending))
+    }
+
+    /// Ends an item in a way that notifies its author.
+    pub(super) fn end_scheduled(
+        &mut self,
+        entry: Entry,
+        (account, id): (AccountId, ScheduledId),
+        item: Scheduled,
+        ending: Ending,
+    ) -> (CommandResponse, Option<Event>) {
         let ended = Some((entry.index, entry.time_us, ending));
         self.scheduled.insert(account, id, Scheduled { ended, ..item });
-        Ok((
-            CommandResponse::Scheduled { id },
-            Some(Event::Scheduled { index: entry.index, account }),
-        ))
+        (CommandResponse::Scheduled { id }, Some(Event::Scheduled { index: entry.index, account }))
     }
 
     fn post_scheduled(

@@ -3,9 +3,9 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 use core::ops::Bound;
 
-use super::{Ending, Repeat, Scheduled, ScheduledId};
+use super::{Destination, Ending, Repeat, Scheduled, ScheduledId};
 use crate::{
-    AccountId, SessionId, State,
+    AccountId, ConversationId, SessionId, State,
     checkpoint::section::{Section, all, item},
     persistent_map::Map,
     push::due::IndexRange,
@@ -14,8 +14,10 @@ use crate::{
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Schedules {
     pub(super) items: Map<(AccountId, ScheduledId), Scheduled>,
-    /// The rule of each repeating reminder, and the time that its author chose.
+    /// The rule of each item that repeats, and the time that its author chose.
     pub(super) repeats: Map<(AccountId, ScheduledId), (Repeat, u64)>,
+    /// The authors of the pending messages that have posted before, by their conversation.
+    pub(super) posted: Map<(ConversationId, ScheduledId), AccountId>,
     /// The pending items, by time.
     pub(super) pending: Map<(u64, ScheduledId), AccountId>,
     /// Reminders and failures, which notify their author: the log time and the author, by the index at which they ended.
@@ -30,9 +32,13 @@ impl Schedules {
         from.take_while(move |((of, _), _)| *of == account).map(|((_, id), item)| (*id, *item))
     }
 
-    /// Adds or replaces an item. It keeps its rule for as long as it is pending.
+    /// Adds or replaces an item. A reminder keeps its rule while it is pending. A message always does, so that it
+    /// repeats again once its author resumes it.
     pub(super) fn insert(&mut self, account: AccountId, id: ScheduledId, item: Scheduled) {
-        let repeat = self.repeats.remove(&(account, id)).filter(|_| item.ended.is_none());
+        let repeat = self
+            .repeats
+            .remove(&(account, id))
+            .filter(|_| item.ended.is_none() || item.to.is_some());
         self.remove(account, id);
         if let Some(repeat) = repeat {
             self.repeats.insert((account, id), repeat);
@@ -41,6 +47,9 @@ impl Schedules {
         match item.ended {
             None => {
                 self.pending.insert((item.due_us, id), account);
+                if let (Some(Destination::Conversation(to)), Some(_)) = (item.to, item.last_post) {
+                    self.posted.insert((to, id), account);
+                }
             }
             // One entry can hold many messages, and it usually ends the push subscriptions too.
             Some((.., Ending::Held)) => {}
@@ -53,6 +62,9 @@ impl Schedules {
     pub(super) fn remove(&mut self, account: AccountId, id: ScheduledId) {
         let Some(item) = self.items.remove(&(account, id)) else { return };
         self.pending.remove(&(item.due_us, id));
+        if let Some(Destination::Conversation(to)) = item.to {
+            self.posted.remove(&(to, id));
+        }
         self.repeats.remove(&(account, id));
         // A held item has no alert. A restore can hold it under the index of another item's alert.
         if let Some((index, _, Ending::Reminded | Ending::Failed(_))) = item.ended {

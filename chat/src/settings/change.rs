@@ -96,6 +96,7 @@ impl Setting {
             Self::KeepForever
             | Self::KeepFor { .. }
             | Self::UndoWithin { .. }
+            | Self::LegalHold(_)
             | Self::LinkPreviews(_) => None,
         }
     }

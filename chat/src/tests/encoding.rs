@@ -305,6 +305,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(super::account_takeover::samples())
         .chain(super::rescue::samples())
         .chain(super::cleanup::samples())
+        .chain(super::admin_requests::samples())
 }
 
 fn directory_entry() -> Body {

@@ -291,7 +291,7 @@ fn every_rejection_has_a_code_message_and_hint() {
         assert!(message.len() > 10 && !message.ends_with('.'), "{message}");
         assert!(!hint.is_empty() && !hint.ends_with('.'), "{hint}");
     }
-    assert_eq!(count, 158);
+    assert_eq!(count, 163);
     assert_eq!(Rejection::OutOfOrder.kind(), Kind::Conflict);
     let text = Rejection::TextTooLong.message();
     assert!(text.contains(&format!("{TEXT_BYTES_MAX}")), "{text}");

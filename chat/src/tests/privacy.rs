@@ -184,13 +184,13 @@ fn the_audit_log_keeps_the_last_public_name_and_shows_no_later_one() {
         let newest = world.state.audit_log(world.id("adam"), None, 3).unwrap();
         newest.into_iter().map(|it| it.channel).collect()
     };
-    let board = || Some(String::from("board"));
+    let name = |name: &str| Some(String::from(name));
     must(&mut world, "olga", rename("ops", "board"));
     must(&mut world, "olga", make_private("board"));
     must(&mut world, "mia", rename("board", "layoffs"));
     must(&mut world, "anna", leave("layoffs"));
-    assert_eq!(names(&world), [board(), board(), None]);
+    assert_eq!(names(&world), [name("board"), name("ops"), name("ops")]);
     must(&mut world, "olga", delete_channel("layoffs"));
-    assert_eq!(names(&world), [None, board(), board()]);
+    assert_eq!(names(&world), [None, name("board"), name("ops")]);
     assert_round_trip(&world.state);
 }

@@ -49,7 +49,7 @@ fn only_mia() -> (World, ConversationId) {
 }
 
 /// Lets the cluster run for this long, and proposes the ends of undo periods.
-fn run_for(world: &mut World, span_us: u64) {
+pub(super) fn run_for(world: &mut World, span_us: u64) {
     for elapsed_us in [0, span_us] {
         world.clock_us += elapsed_us;
         let after = world.state.uptime().unwrap().index();
@@ -64,7 +64,7 @@ fn run_for(world: &mut World, span_us: u64) {
     assert_sound(world);
 }
 
-fn assert_sound(world: &World) {
+pub(super) fn assert_sound(world: &World) {
     assert_round_trip(&world.state);
     assert_eq!(world.state.policy_violations(), []);
 }

@@ -108,6 +108,12 @@ fn try_permission(
             super::access_kit::raise(&mut world.state, crate::limits::LEVEL_19);
             open_reset(other, [2; 32])
         }
+        Permission::SetLegalHold => super::legal_hold::hold(true),
+        Permission::TransferLeaversBots => super::admin_requests::offboard("max", Some("otto")),
+        Permission::DeleteUser => {
+            world.act("olga", suspend("max", true)).outcome?;
+            super::admin_requests::delete_user("max", false)
+        }
         Permission::RenameUser => super::usernames::rename(other, "renamed"),
         Permission::SetRole => {
             let now = world.state.account_named(other).unwrap().role;

@@ -37,8 +37,9 @@ type Follows = Vec<(u64, Follow)>;
 
 impl State {
     /// Checks that one more channel can be deleted. A deletion never skips its period for lack of room.
-    pub(crate) fn check_deleted_channels(&self) -> Result<(), Rejection> {
-        let is_full = self.undo.within_us > 0 && self.deleted_by_owners() >= DELETED_CHANNELS_MAX;
+    pub(crate) fn check_deleted_channels(&self, id: ConversationId) -> Result<(), Rejection> {
+        let is_full =
+            self.delays(Subject::Channel(id)) && self.deleted_by_owners() >= DELETED_CHANNELS_MAX;
         if is_full { Err(Rejection::TooManyDeletedChannels) } else { Ok(()) }
     }
 
@@ -46,18 +47,24 @@ impl State {
         self.deleted_channels().filter(|id| !self.undo.abandoned.contains_key(id)).count()
     }
 
-    fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
+    pub(crate) fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
         self.undo
             .pending
             .keys()
             .map_while(|it| if let Subject::Channel(id) = it { Some(*id) } else { None })
     }
 
+    /// Whether this is a deleted channel that was public.
+    pub(crate) fn was_public(&self, id: ConversationId) -> bool {
+        let action = self.undo.pending.get(&Subject::Channel(id)).map(|it| it.action);
+        matches!(action, Some(Delayed::DeleteChannel { private: false, .. }))
+    }
+
     /// Hides a channel at once, and removes it when the undo period has ended.
     pub(crate) fn delete_after_period(&mut self, entry: Entry, by: AccountId, id: ConversationId) {
         let private = self.conversation_known(id).is_private_channel();
         let is_default = self.default_channels.contains_key(&id);
-        if self.undo.within_us > 0 {
+        if self.delays(Subject::Channel(id)) {
             self.record_former_members(id);
         }
         self.hide_channel(id);
@@ -130,7 +137,7 @@ impl State {
         }
     }
 
-    fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
+    pub(crate) fn former_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
         let from = self.undo.members.after(Bound::Included(&(id, AccountId::default())));
         from.take_while(move |((of, _), _)| *of == id).map(|((_, account), _)| *account)
     }

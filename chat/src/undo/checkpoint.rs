@@ -1,7 +1,8 @@
 //! Checkpoint sections for the undo period and the pending actions.
 
 use super::{
-    DELETED_CHANNELS_MAX, Delayed, Pending, Subject, channel::FormerMember, check_undo_within,
+    DELETED_ACCOUNTS_MAX, DELETED_CHANNELS_MAX, Delayed, Pending, Subject, channel::FormerMember,
+    check_undo_within,
 };
 use crate::{
     checkpoint::section::{Section, all, channels, item},
@@ -47,12 +48,18 @@ pub(crate) const PENDING: Section = Section {
                 within_us <= limits::RETENTION_US_MAX
             }
             Delayed::UndoPeriod { within_us } => check_undo_within(within_us).is_ok(),
+            Delayed::EndLegalHold => true,
+            Delayed::DeleteAccount { account, .. } => {
+                state.accounts.get(account).is_some_and(|it| it.suspended && !it.deleted)
+                    && !state.is_bot(account)
+            }
         };
         state.accounts.get(pending.by).filter(|_| can_perform)?;
         state.undo.pending.push(pending.action.subject(), pending).ok()
     },
     check: |state, policy| {
         policy.limit(state.deleted_by_owners(), DELETED_CHANNELS_MAX);
+        policy.limit(state.deleted_accounts().count(), DELETED_ACCOUNTS_MAX);
         for (id, _) in channels(state).filter(|(_, it)| it.is_deleted) {
             policy.require(
                 id,
@@ -70,7 +77,9 @@ pub(crate) const PENDING: Section = Section {
                 Delayed::TeamRetention { within_us } | Delayed::FileRetention { within_us } => {
                     limits::retention(within_us).is_ok()
                 }
-                Delayed::UndoPeriod { .. } => true,
+                Delayed::UndoPeriod { .. }
+                | Delayed::EndLegalHold
+                | Delayed::DeleteAccount { .. } => true,
             };
             let mut require = policy.about(id);
             require("invalid_action", is_valid);

@@ -27,6 +27,10 @@ pub struct PendingView {
     pub due_us: u64,
     /// The channel's name, without `#`. Only former members see that of a deleted private channel.
     pub channel: Option<String>,
+    /// The name of the account that it deletes, and whether that erases its messages.
+    pub account: Option<(String, bool)>,
+    /// Whether a legal hold keeps the content that it deletes.
+    pub is_held: bool,
     /// The new retention or undo period, in microseconds.
     pub within_us: Option<u64>,
     /// Whether it deletes a private channel because `by` has left it as its last member.
@@ -92,6 +96,8 @@ impl State {
             Subject::TeamRetention => self.check_permission(by, Permission::SetRetention),
             Subject::FileRetention => self.check_permission(by, Permission::SetFileLimits),
             Subject::UndoPeriod => self.check_permission(by, Permission::SetUndoPeriod),
+            Subject::LegalHold => self.check_permission(by, Permission::SetLegalHold),
+            Subject::Account(_) => self.check_permission(by, Permission::DeleteUser),
         }
     }
 
@@ -126,7 +132,9 @@ impl State {
                     || self.check_may_undo(reader, subject).is_ok()
             }
             Subject::TeamRetention | Subject::FileRetention => true,
-            Subject::UndoPeriod => self.has_role(reader, Role::Admin),
+            Subject::UndoPeriod | Subject::LegalHold | Subject::Account(_) => {
+                self.has_role(reader, Role::Admin)
+            }
         }
     }
 
@@ -151,6 +159,12 @@ impl State {
             Delayed::TeamRetention { within_us }
             | Delayed::FileRetention { within_us }
             | Delayed::UndoPeriod { within_us } => (None, Some(within_us)),
+            Delayed::EndLegalHold | Delayed::DeleteAccount { .. } => (None, None),
+        };
+        let account = if let Delayed::DeleteAccount { account, erase_messages } = action {
+            self.name(account).map(|name| (name, erase_messages))
+        } else {
+            None
         };
         PendingView {
             id,
@@ -158,6 +172,8 @@ impl State {
             by: self.name(by).unwrap_or_default(),
             due_us,
             channel: channel.and_then(|id| Some(self.channel_at(id)?.name.clone())),
+            account,
+            is_held: self.has_legal_hold() && action.subject().deletes(),
             within_us,
             is_abandoned: self.is_abandoned(action.subject()),
             needs_heir: self.needs_heir(&pending),

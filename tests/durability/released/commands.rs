@@ -95,7 +95,7 @@ fn names_of(command: &Command) -> Vec<String> {
             (format!("UserGroup {action:?}"), 2)
         }
         Body::Act { action, .. } => (format!("{action:?}"), 2),
-        Body::Due(due) => {
+        Body::Due(due) | Body::RepeatedDue(due, _) => {
             (if due.to.is_some() { "Due Message" } else { "Due Reminder" }.to_owned(), 2)
         }
         Body::FileChunk(chunk) => (format!("FileChunk {:?}", chunk.position), 2),

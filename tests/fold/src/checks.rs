@@ -4,6 +4,7 @@ mod batches;
 mod breach;
 pub(crate) mod delivery;
 mod destruction;
+pub(crate) mod hold;
 pub(crate) mod imports;
 pub(crate) mod levels;
 pub(crate) mod live;
@@ -176,6 +177,22 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
     }
     while let Some(action) = state.cleanup_due() {
         apply(&mut state, Body::System(action));
+    }
+    if state.has_legal_hold() {
+        // No owner has ended it.
+        assert_eq!(
+            state.due(ConversationId(0), usize::MAX, now_us).0,
+            None,
+            "a held message expires"
+        );
+        return;
+    }
+    assert_eq!(state.kept_texts().next(), None, "a version stays after its hold");
+    // These deletions have waited for the kept versions.
+    outlast_periods(&mut state, now_us);
+    while let Some(action) = state.undo_due(now_us).or_else(|| state.cleanup_due()) {
+        apply(&mut state, Body::System(action));
+        outlast_periods(&mut state, now_us);
     }
     assert_eq!(state.undo_due(u64::MAX), None, "an action stays pending");
     assert_eq!(state.texts().count(), state.bodies(0, u64::MAX).count(), "a deleted channel stays");

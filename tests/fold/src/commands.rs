@@ -63,6 +63,7 @@ recipes!(BODIES: Body, |d|
     1 => Import(d.import_step()),
     1 => SourcedImport(d.import_step(), d.origin()),
     2 => Due(d.due()),
+    2 => RepeatedDue(d.due(), d.future_us()),
 );
 
 recipes!(ACTIONS: Action, |d|

@@ -39,6 +39,7 @@ impl Coverage {
     pub(crate) const RISE_WITH_CONTENT: &str = "the level rises from 18 to 19 with content";
     pub(crate) const CHECK_WITH_GARBAGE: &str = "the state is checked during a cleanup";
     pub(crate) const SAFE_RESTORE: &str = "data of level 19 is restored";
+    pub(crate) const KEPT_FILE: &str = "a legal hold keeps an attachment";
 
     pub(crate) fn note(&mut self, situation: &'static str) {
         *self.situations.entry(situation).or_default() += 1;

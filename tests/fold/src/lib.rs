@@ -52,6 +52,13 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_legal_hold_keeps_everything_until_it_ends() {
+        let mut coverage = Coverage::default();
+        (0..12).for_each(|seed| run::hold::run(seed, &mut coverage));
+        assert!(coverage.situations.contains_key(Coverage::KEPT_FILE));
+    }
+
     /// Repeats a story until this situation occurs.
     fn reach(story: Story, situation: &str) {
         let mut coverage = Coverage::default();

@@ -3,6 +3,7 @@
 mod bulk;
 pub(crate) mod bursts;
 mod checking;
+pub(crate) mod hold;
 pub(crate) mod stories;
 
 use std::collections::BTreeMap;

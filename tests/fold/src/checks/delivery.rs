@@ -94,7 +94,12 @@ fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<b
     if is_untold(it, reader) {
         return Some(false);
     }
-    let is_own = owner(it.command.body()) == Some(reader);
+    let is_own = match it.command.body().action() {
+        Some((_, Action::Team(TeamAction::StopRepeating { id, .. }))) => {
+            before.scheduled_item(reader, *id).is_some()
+        }
+        _ => owner(it.command.body()) == Some(reader),
+    };
     let (exists, is_guest) = (!after.is_deleted(reader), after.is_guest(reader));
     Some(match event {
         Event::Read { .. }
@@ -168,7 +173,7 @@ fn leaves_with_manager(it: Transition<'_>, bot: AccountId) -> bool {
 
 /// The account whose personal data the command changes.
 const fn owner(body: &Body) -> Option<AccountId> {
-    if let Body::Due(due) = body {
+    if let Some(due) = body.due() {
         Some(due.account)
     } else if let Body::System(SystemAction::Repeat(due)) = body {
         Some(due.account)

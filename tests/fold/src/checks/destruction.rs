@@ -92,6 +92,13 @@ impl Destruction {
         None
     }
 
+    /// Checks that a command during a legal hold takes no text and no attachment of any message out of the live set.
+    pub(crate) fn check_hold(&self, it: Transition<'_>) {
+        let live = BTreeSet::from_iter(it.after.live());
+        let lost = it.before.live().find(|at| self.content.contains_key(at) && !live.contains(at));
+        assert_eq!(lost, None, "content leaves the live set during a hold: {}", it.describe());
+    }
+
     /// Follows an executed command.
     pub(crate) fn follow(&mut self, it: Transition<'_>) {
         self.record_content(it);
@@ -147,7 +154,7 @@ impl Destruction {
 
     /// The messages that lose their text or an attachment.
     fn destroyed(&self, it: Transition<'_>) -> Vec<Message> {
-        let [before, after] = [it.before, it.after].map(|it| it.live().collect::<Vec<_>>());
+        let [before, after] = [it.before, it.after].map(|it| readable(it).collect::<Vec<_>>());
         if after.starts_with(&before) {
             return Vec::new();
         }
@@ -179,6 +186,12 @@ impl Destruction {
         let message = Message { conversation, seq, author: stored.author };
         self.content.extend(starts.chain([index]).map(|index| (index, message)));
     }
+}
+
+/// The live entries without those that a legal hold keeps. For members, such a message is gone at its deletion.
+fn readable(state: &State) -> impl Iterator<Item = u64> {
+    let kept = BTreeSet::from_iter(state.kept_texts().chain(state.kept_files()));
+    state.live().filter(move |index| !kept.contains(index))
 }
 
 /// If the command carries out an earlier decision: the kind of breach, and the subject of that decision.

@@ -28,7 +28,8 @@ pub(super) fn changes(it: Transition<'_>) {
     ) = it.applied.event
     {
         let old = it.before.message_at(AccountId(0), conversation, seq).and_then(|it| it.body);
-        assert!(old.is_some_and(|old| !live.contains(&old)), "a body stays: {}", it.describe());
+        let stays = old.map(|old| live.contains(&old));
+        assert_eq!(stays, Some(it.before.has_legal_hold()), "the old body after {}", it.describe());
     }
     let has_content = is_chunk || text.is_some_and(|text| !text.is_empty());
     let has_died = !was_live.is_subset(&live) || (has_content && !live.contains(&index));
@@ -56,7 +57,8 @@ impl Compaction {
     }
 }
 
-/// Checks that the live texts are exactly the bodies that someone can read or restore, and the scheduled texts.
+/// Checks that the live texts are exactly the bodies that someone can read or restore, those that a hold has kept,
+/// and the scheduled texts.
 pub(crate) fn texts(
     state: &State,
     known: &Known,
@@ -67,7 +69,8 @@ pub(crate) fn texts(
         // No account has this id, so it reads exactly the public channels.
         state.member_count(id) > 0 || state.reads(AccountId(0), id) || readers.is_restorable(id)
     };
-    let mut needed: BTreeSet<_> = model.bodies(is_needed).collect();
+    let mut needed: BTreeSet<_> =
+        model.bodies(is_needed).chain(model.kept.iter().copied()).collect();
     for &author in &known.accounts {
         for (id, item) in state.scheduled_by(author) {
             let text = log.get(&item.revision).and_then(|it| it.scheduled_text(author));

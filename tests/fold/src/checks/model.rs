@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     AccountAction, AccountId, Action, Body, Change, CommandResponse, ConversationId, DeviceSignIn,
-    Event, FileId, FirstFactor, MessageAction, MessageId, SessionId, SignIn, State, Target,
-    TeamAction, TokenHash,
+    Event, FileId, FirstFactor, MessageAction, MessageId, SessionId, SignIn, State, SystemAction,
+    Target, TeamAction, TokenHash,
     batch::Part,
     import::{ImportStep, Step},
     scheduled::Destination,
@@ -29,6 +29,10 @@ pub(crate) struct Model {
     conversations: BTreeMap<ConversationId, Conversation>,
     /// Every upload, with its uploader.
     files: Vec<(FileId, AccountId)>,
+    /// The entries with the bodies that were edited or deleted during a legal hold, and are not released yet.
+    pub(super) kept: BTreeSet<u64>,
+    /// The accounts that an owner has last asked to delete with their messages.
+    erased: BTreeSet<AccountId>,
     /// The number of conversations in the running import.
     imported: u64,
 }
@@ -111,12 +115,15 @@ impl Model {
         if !accepted.repeated {
             self.add_account(it);
             self.follow_response(it, accepted.response);
-            self.follow_event(it);
             match body {
+                Body::System(SystemAction::CleanUp(_)) if !state.has_legal_hold() => {
+                    self.kept = state.kept_texts().filter(|it| self.kept.contains(it)).collect();
+                }
                 Body::Act { account, session, action } => self.act(*account, *session, action),
                 Body::Import(step) | Body::SourcedImport(step, _) => self.import(state, step),
                 _ => {}
             }
+            self.follow_event(it);
         }
         let Some(token) = token else { return };
         let (account, session) = match (accepted.response, body.account()) {
@@ -193,7 +200,8 @@ impl Model {
                 let message = self.message(conversation, id);
                 assert_eq!(message.author, by, "only the author edits");
                 assert!(message.body.is_some(), "a deleted message is edited");
-                (message.body, message.edited) = (Some(state.applied()), true);
+                message.edited = true;
+                self.replace_body(state, (conversation, id), Some(state.applied()));
             }
             CommandResponse::Deleted { conversation, id, only_for_me, .. } => {
                 let message = self.message(conversation, id);
@@ -203,7 +211,7 @@ impl Model {
                 if is_hidden {
                     self.account(by).hidden.insert(id);
                 } else {
-                    message.body = None;
+                    self.replace_body(state, (conversation, id), None);
                 }
             }
             CommandResponse::FileBegun { file } => {
@@ -219,6 +227,11 @@ impl Model {
             }
             _ => {}
         }
+    }
+
+    fn replace_body(&mut self, state: &State, at: (ConversationId, MessageId), body: Option<u64>) {
+        let old = std::mem::replace(&mut self.message(at.0, at.1).body, body);
+        self.kept.extend(old.filter(|_| state.has_legal_hold()));
     }
 
     /// Follows the changes that only an event names.
@@ -255,6 +268,15 @@ impl Model {
             {
                 self.account(account).sessions.clear();
             }
+            (Some(Event::AccountDeleted { account, .. }), _)
+                if !self.account(account).is_deleted =>
+            {
+                assert!(
+                    it.before.account(account).is_some_and(|it| it.suspended),
+                    "an active account is deleted"
+                );
+                self.delete_account(account, self.erased.contains(&account));
+            }
             (Some(Event::ImportEnded { .. }), _) => self.imported = 0,
             _ => {}
         }
@@ -267,8 +289,14 @@ impl Model {
                 self.account(by).sessions.remove(session);
             }
             Action::SetPassword { .. } => self.account(by).sessions.retain(|it| *it == session),
-            Action::Team(TeamAction::Suspend { user, suspended: true }) => {
+            Action::Team(
+                TeamAction::Suspend { user, suspended: true } | TeamAction::Offboard { user, .. },
+            ) => {
                 self.account(self.names[user]).sessions.clear();
+            }
+            Action::Team(TeamAction::DeleteUser { user, erase_messages }) => {
+                self.erased.remove(&self.names[user]);
+                self.erased.extend(erase_messages.then_some(self.names[user]));
             }
             Action::Team(TeamAction::RenameUser { user, name }) => {
                 let id = self.names[user];
@@ -298,7 +326,7 @@ impl Model {
 
     fn send(&mut self, it: Transition<'_>, conversation: ConversationId, id: MessageId) {
         let (author, reply_to, recipient) = match it.command.body() {
-            Body::Due(due) => {
+            Body::Due(due) | Body::RepeatedDue(due, _) => {
                 let item = it.before.scheduled_item(due.account, due.id).expect("it was due");
                 let user = if let Some(Destination::User(id)) = item.to { Some(id) } else { None };
                 (due.account, item.message, user)

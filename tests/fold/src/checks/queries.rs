@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, hint::black_box};
 use chat::{
     AccountId, ConversationId, MessageFilter, MessageMeta, SessionId, State, Target, ThreadFilter,
     ThreadPage, Window,
-    export::{ExportFilter, ExportScope},
+    export::{ExportFilter, ExportQuery, ExportScope},
     limits::PAGE_MAX,
     push::due::{IndexRange, NotifyLevel},
     undo::Subject,
@@ -95,7 +95,8 @@ fn across_conversations(
     let found = state.scan(reader, &MessageFilter::default(), None)?.step(500, |_| true);
     seen.extend(found.iter().flatten().map(|message| message.conversation));
     seen.extend(state.channels(reader, "*", None, LIMIT)?.items.iter().map(|channel| channel.id));
-    let filter = ExportFilter { by: reader, scope: ExportScope::Team, upto };
+    let filter =
+        &ExportFilter { by: reader, scope: ExportScope::Team, upto, query: ExportQuery::default() };
     seen.extend(state.exported_conversations(filter).take(LIMIT).map(|it| it.id));
     Ok(seen)
 }
@@ -118,7 +119,12 @@ fn in_conversation(
     messages.extend(state.pins(reader, &to).unwrap_or_default());
     messages
         .extend(state.message_at(reader, id, seq).and_then(|it| state.message(reader, it.id).ok()));
-    let filter = ExportFilter { by: reader, scope: ExportScope::Team, upto: u64::MAX };
+    let filter = &ExportFilter {
+        by: reader,
+        scope: ExportScope::Team,
+        upto: u64::MAX,
+        query: ExportQuery::default(),
+    };
     for exported in state.exported_messages(filter, id, seq).take(2) {
         assert!(exported.files.iter().all(|file| state.exported_file(filter, file.id).is_some()));
         messages.push(exported.meta);

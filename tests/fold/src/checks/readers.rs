@@ -78,7 +78,9 @@ impl Readers {
             | Body::DeviceSignIn(DeviceSignIn { sign_in: SignIn::Register(register), .. }) => {
                 self.sign_up(state, register.invite);
             }
-            Body::Due(due) if let Some(Destination::User(user)) = due.to => {
+            Body::Due(due) | Body::RepeatedDue(due, _)
+                if let Some(Destination::User(user)) = due.to =>
+            {
                 self.create(state, false, [due.account, user]);
             }
             Body::VerifiedSignIn(sign_in) => {
@@ -120,14 +122,12 @@ impl Readers {
         }
     }
 
-    /// Follows the channels that the deletion of an account leaves without members. It must precede [`Self::apply`].
-    pub(crate) fn abandon(&mut self, it: Transition<'_>, accounts: &[AccountId]) {
+    /// Follows the deletion of an account, and the channels that it leaves without members.
+    pub(crate) fn delete_account(&mut self, it: Transition<'_>, accounts: &[AccountId]) {
         let Some(Event::AccountDeleted { account, .. }) = it.applied.event else { return };
-        if !it.after.has_safe_defaults() || it.after.undo_within_us() == 0 {
-            return;
-        }
+        let waits = it.after.has_safe_defaults() && it.after.undo_within_us() > 0;
         for &(_, id) in self.members.iter().filter(|(member, _)| *member == account) {
-            if it.before.has_conversation(id) && !it.after.has_conversation(id) {
+            if waits && it.before.has_conversation(id) && !it.after.has_conversation(id) {
                 let pending =
                     accounts.iter().find_map(|reader| it.after.pending_deletion(*reader, id));
                 let pending = pending.expect("an owner sees that the channel waits");
@@ -135,6 +135,8 @@ impl Readers {
                 self.restorable.insert(pending.id, id);
             }
         }
+        self.members.retain(|(member, _)| *member != account);
+        self.guests.remove(&account);
     }
 
     fn keep_public_channels(&mut self, state: &State, guest: AccountId) {
@@ -236,7 +238,10 @@ impl Readers {
                 let pending = newest.iter().find(|it| it.subject == Subject::Channel(conversation));
                 let id = pending.map_or_else(|| state.applied(), |it| it.id);
                 self.deleted.insert(id, conversation);
-                self.restorable.extend((state.undo_within_us() > 0).then_some((id, conversation)));
+                let waits = state.undo_within_us() > 0
+                    || state.has_legal_hold()
+                    || state.kept_texts().next().is_some();
+                self.restorable.extend(waits.then_some((id, conversation)));
             }
             (Action::Team(TeamAction::MakePrivate { channel }), _) => {
                 self.make_private(state, channel_of(channel).expect("its owner is a member"));
@@ -248,10 +253,6 @@ impl Readers {
             }
             (Action::Team(TeamAction::Discard { id, .. }), _) => {
                 self.restorable.remove(id);
-            }
-            (_, CommandResponse::AccountDeleted { account }) => {
-                self.members.retain(|(member, _)| *member != account);
-                self.guests.remove(&account);
             }
             _ => {}
         }

@@ -97,6 +97,7 @@ const fn returns_first_outcome(body: &Body) -> bool {
             | Body::FileTick(_)
             | Body::System(_)
             | Body::Due(_)
+            | Body::RepeatedDue(..)
             | Body::Import(_)
             | Body::SourcedImport(..)
             | Body::Act { action: Action::Message(MessageAction::MarkAsOf { .. }), .. }

@@ -3,6 +3,7 @@
 use chat::{
     ConversationId, MessageMeta, Window,
     bots::cards::CARDS_MAX,
+    export::{ExportQuery, FILTER_NAMES_MAX},
     import::{
         CLAIM_LINKS_PER_COMMAND_MAX, ConversationKind, IMPORTED_PROFILES_MAX, ImportAction,
         ImportId, ImportStep, NewAccount, NewConversation, NewMessage, Origin, STEP_ACCOUNTS_MAX,
@@ -27,6 +28,16 @@ recipes!(ACTIONS: ImportAction, |d|
         }),
     },
     1 => RecordExport { private: d.one_in(2) },
+    1 => RecordQueriedExport {
+        private: d.one_in(2),
+        query: ExportQuery {
+            from: d.list(FILTER_NAMES_MAX, Draw::account),
+            channels: d.list(FILTER_NAMES_MAX, |d| d.focus.conversation),
+            after_us: d.maybe(Draw::future_us),
+            before_us: d.maybe(Draw::future_us),
+            includes_deleted: d.one_in(2),
+        },
+    },
     2 => SetProfiles {
         profiles: d.list(IMPORTED_PROFILES_MAX, |d| {
             let job_title = d.maybe(|d| d.text(ABOUT_BYTES_MAX));

@@ -30,6 +30,14 @@ recipes!(ACTIONS: ScheduleAction, |d|
         repeat: d.maybe(Draw::repeat),
     },
     2 => SendNow(d.scheduled()),
+    6 => CreateRepeatingMessage {
+        to: d.target(),
+        message: d.one_in(5).then(|| d.message()),
+        thread_only: d.one_in(8),
+        text: d.text(TEXT_BYTES_MAX),
+        due_us: d.future_us(),
+        repeat: d.repeat(),
+    },
 );
 
 impl Draw<'_> {
@@ -40,6 +48,13 @@ impl Draw<'_> {
 
     fn scheduled(&mut self) -> u64 {
         self.any(self.state.scheduled_by(self.focus.actor).map(|(id, _)| id))
+    }
+
+    /// A repeating message in the focused channel.
+    pub(super) fn repeating(&mut self) -> u64 {
+        let label = self.state.label(self.focus.actor, self.focus.conversation).unwrap_or_default();
+        let listed = self.state.repeating_in(self.focus.actor, label.trim_start_matches('#'), 0, 9);
+        self.any(listed.unwrap_or_default().iter().map(|it| it.id))
     }
 
     fn repeat(&mut self) -> Repeat {

@@ -93,6 +93,9 @@ recipes!(ACTIONS: TeamAction, |d|
     1 => SetTeamName { name: d.text(TEAM_NAME_BYTES_MAX) },
     1 => DropSecrets { keep: d.sealed(0).key },
     2 => AcceptInvite { token_hash: d.invite_token() },
+    1 => Offboard { user: d.user(), to: d.one_in(3).then(|| d.username()) },
+    3 => DeleteUser { user: d.user_where(is_suspended), erase_messages: d.one_in(2) },
+    2 => StopRepeating { channel: d.channel(), id: d.repeating() },
 );
 
 // The last two lock most accounts out, so they are usually off.
@@ -105,6 +108,7 @@ recipes!(SETTINGS: Setting, |d|
     1 => EmailText(d.one_in(2)),
     1 => LinkPreviews(d.one_of([PreviewScope::Off, PreviewScope::Public, PreviewScope::All])),
     1 => DeviceSnapshots(d.one_in(2)),
+    2 => LegalHold(d.one_in(3)),
     1 => PushText(d.one_in(2)),
     2 => RequireSecondFactor(d.one_in(8)),
     2 => SsoOnly(d.one_in(8)),
@@ -116,6 +120,10 @@ recipes!(USER_GROUPS: UserGroupAction, |d|
     2 => SetBot(d.maybe(Draw::bot)),
     1 => Delete {},
 );
+
+fn is_suspended(state: &chat::State, id: AccountId) -> bool {
+    state.account(id).is_some_and(|it| it.suspended)
+}
 
 impl Draw<'_> {
     pub(super) fn pending_action(&mut self) -> u64 {

@@ -59,6 +59,7 @@ pub fn run_bursts(seed: u64, commands: u64, coverage: &mut Coverage) {
     if ARE_SHRUNK {
         bulk::run(rng.u64(..), coverage);
     }
+    super::hold::run(rng.u64(..), coverage);
 }
 
 fn run_team(mut run: Run<'_>) {

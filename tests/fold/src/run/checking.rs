@@ -8,7 +8,7 @@ use chat::{
 
 use super::Run;
 use crate::{
-    checks::{self, Breach, Transition, delivery, imports, levels, live, sample},
+    checks::{self, Breach, Transition, delivery, hold, imports, levels, live, sample},
     commands::Kind,
 };
 
@@ -50,7 +50,7 @@ impl Run<'_> {
         if let Ok(accepted) = applied.outcome
             && !accepted.repeated
         {
-            self.readers.abandon(it, &self.known.accounts);
+            self.readers.delete_account(it, &self.known.accounts);
             self.readers.apply(after, command.body(), accepted.response);
         }
         if it.is_executed() {
@@ -59,6 +59,9 @@ impl Run<'_> {
             if self.highest_level >= LEVEL_18 && self.sampler.u64(..size) == 0 {
                 breaches.push(self.destruction.check(it, conversations));
                 breaches.push(self.privacy.check(after, conversations));
+            }
+            if before.has_legal_hold() && self.sampler.u64(..size) == 0 {
+                self.destruction.check_hold(it);
             }
             self.destruction.follow(it);
             for Breach { kind, detail } in breaches.into_iter().flatten() {
@@ -112,6 +115,7 @@ impl Run<'_> {
         let accounts = sample(&known.accounts, COMPARED_MAX, sampler);
         live::texts(state, known, (model, &self.readers), &self.bodies);
         live::files(state, model, &accounts);
+        hold::readers(state, model, &known.accounts, &accounts);
         model.check_accounts(state);
         for &reader in accounts.iter().filter(|id| !state.is_bot(**id)) {
             model.check_reader(state, reader, &self.bodies, sampler);

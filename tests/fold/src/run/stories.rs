@@ -55,6 +55,8 @@ pub(super) const ALL: &[Story] = &[
     RESET,
     MAILED_INVITE,
     &["SystemAction::Rescue", "Body::Reset"],
+    &["TeamAction::Offboard", "TeamAction::DeleteUser", "TeamAction::Suspend"],
+    &["ScheduleAction::CreateRepeatingMessage", "Body::RepeatedDue", "TeamAction::StopRepeating"],
     &["Action::Leave", "BotAction::Transfer", "Action::DeleteAccount", "TeamAction::Undo"],
     &["TeamAction::Set", "TeamAction::SetChannel", "TeamAction::DeleteChannel", "TeamAction::Undo"],
     &["EmailAction::Invite", "TeamAction::RemoveMember", "Body::Register"],

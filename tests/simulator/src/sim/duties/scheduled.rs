@@ -334,6 +334,7 @@ impl World {
                     }
                     ScheduleAction::Cancel(_) => planner.owed.remove(&id),
                     ScheduleAction::CreateRepeating { .. }
+                    | ScheduleAction::CreateRepeatingMessage { .. }
                     | ScheduleAction::UpdateRepeating { .. }
                     | ScheduleAction::SendNow(_) => unreachable!("no client proposes this"),
                 };

@@ -76,6 +76,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
         | Body::Import(_)
         | Body::SourcedImport(..)
         | Body::Due(_)
+        | Body::RepeatedDue(..)
         | Body::System(_)
         | Body::Reset(_)
         | Body::Tick(_)
