@@ -9,7 +9,7 @@ use holdfast_client::{
     CollapsedHistory, CommandReply, Conversation, EmailStatus, Found, History, Hook, Invitation,
     Login, LoginResponse, Me, Mention, Message, Outgoing, Page, PushDevice, RecheckStatus,
     RecoveryCodes, ResetLink, SigningSecret, SlashCommand, StateHash, Target, TeamEmoji,
-    TeamSettings, Thread, TotpEnrollment, Usage, User,
+    TeamSettings, Thread, TotpEnrollment, Usage, UsageDetails, User,
 };
 use reqwest::RequestBuilder;
 use serde::{Serialize, de::DeserializeOwned};
@@ -71,6 +71,7 @@ async fn team_responses_round_trip() {
     reader.lists::<Invitation>("/v1/admin/invites").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
     reader.lists::<Usage>("/v1/admin/usage").await;
+    reader.reads::<UsageDetails>("/v1/admin/usage/details").await;
     reader.reads::<AccountEmail>("/v1/me/email").await;
     reader.reads::<EmailStatus>("/v1/admin/email").await;
     reader.reads::<RecheckStatus>("/v1/admin/sso").await;

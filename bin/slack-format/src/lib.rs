@@ -134,3 +134,6 @@ fn text_and_drafts(payload: &Value, dialect: Dialect) -> (String, Vec<Draft>) {
     );
     (text, drafts)
 }
+
+/// The directory of a Holdfast export that holds deleted channels and what a legal hold keeps. It is never imported.
+pub const DELETED_DIRECTORY: &str = "__deleted";

@@ -77,6 +77,7 @@ pub(crate) fn cluster_status(
         joiners,
         highest_node_id: None,
         offsite: None,
+        legal_hold: false,
         times_stand: None,
         expiry_delay_s: None,
         clock_difference_s: None,

@@ -33,6 +33,7 @@ pub(crate) mod membership;
 pub(crate) mod messages;
 pub(crate) mod notices;
 pub(crate) mod notifications;
+pub(crate) mod offboarding;
 pub(crate) mod offsite;
 pub(crate) mod password_resets;
 pub(crate) mod pins;
@@ -169,6 +170,7 @@ const TABLES: &[Table] = &[
     scheduled::TABLE,
     notifications::TABLE,
     user_groups::TABLE,
+    offboarding::TABLE,
     offsite::TABLE,
     password_resets::TABLE,
     pins::TABLE,

@@ -112,6 +112,8 @@ pub const PARSERS: &[Parser] = &[
     body::<api::channels::OpenGroup>("OpenGroup"),
     body::<api::file_limits::ChangeFiles>("ChangeFiles"),
     body::<api::export::ExportTeam>("ExportTeam"),
+    body::<api::offboarding::Successor>("Successor"),
+    body::<api::offboarding::DeleteUser>("DeleteUser"),
     body::<api::avatars::SetImage>("SetFace"),
     body::<api::webhooks::SetWebhook>("SetWebhook"),
     body::<api::webhooks::PauseWebhook>("PauseWebhook"),
@@ -167,6 +169,7 @@ pub const PARSERS: &[Parser] = &[
     query::<api::cluster::BodiesQuery>("BodiesQuery"),
     query::<api::tokens::IdPaging>("IdPaging"),
     query::<api::audit::AuditQuery>("AuditQuery"),
+    query::<api::offboarding::Successor>("SuccessorQuery"),
     query::<api::import::ImportedQuery>("ImportedQuery"),
     parser(RequestPart::Query, "SearchQuery", |bytes| {
         no_action(Search::from(read_query::<api::search::SearchQuery>(bytes)?).check())

@@ -48,6 +48,11 @@ pub fn from_rfc3339(text: &str) -> Option<u64> {
     u64::try_from(time.as_nanosecond().div_euclid(1_000)).ok()
 }
 
+/// Parses a timestamp, or a date as midnight UTC, into microseconds.
+pub(crate) fn from_date_or_rfc3339(text: &str) -> Option<u64> {
+    from_rfc3339(text).or_else(|| from_rfc3339(&format!("{text}T00:00:00Z")))
+}
+
 /// Truncates the fraction of a second to nanoseconds: RFC 3339 allows any number of digits, jiff nine.
 fn without_excess_digits(text: &str) -> Cow<'_, str> {
     let Some((whole, rest)) = text.split_once('.') else { return text.into() };

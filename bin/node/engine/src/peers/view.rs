@@ -59,6 +59,9 @@ pub struct ClusterView {
     /// The running node with the most data. Clients get it in the steps of a recovery.
     #[serde(skip)]
     pub best_copy: Option<u64>,
+    /// Whether a legal hold is on, during which deleting frees no space.
+    #[serde(skip)]
+    pub legal_hold: bool,
     /// The minimum number of disks that hold an acknowledged write.
     pub copies: usize,
     /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.

@@ -20,7 +20,7 @@ use chat::{MessageFilter, Target, limits};
 use words::{Class, Normalized, Origin, class, normalize};
 
 use self::operators::Term;
-use crate::{clock::utc::from_rfc3339, markdown};
+use crate::{clock::utc::from_date_or_rfc3339, markdown};
 
 /// Maximum query length.
 pub const QUERY_BYTES_MAX: usize = 1 << 10;
@@ -342,10 +342,8 @@ fn conversation(to: &str) -> Result<Target, QueryError> {
     target.map_err(|_invalid| QueryError::Conversation(to.to_owned()))
 }
 
-/// Parses a timestamp, or a date as midnight UTC, into microseconds.
 fn date(name: &'static str, value: &str) -> Result<u64, QueryError> {
-    let time_us = from_rfc3339(value).or_else(|| from_rfc3339(&format!("{value}T00:00:00Z")));
-    time_us.ok_or_else(|| QueryError::Date(name, value.to_owned()))
+    from_date_or_rfc3339(value).ok_or_else(|| QueryError::Date(name, value.to_owned()))
 }
 
 impl Words {

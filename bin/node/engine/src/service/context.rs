@@ -167,6 +167,18 @@ impl RequestContext {
         self.execute(caller, request, Action::Team(action)).await
     }
 
+    /// Runs a query on a copy of the state. One that visits millions of items takes too long for the state's lock, and
+    /// for a thread that serves clients.
+    pub(super) async fn scan_copy<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&State) -> T + Send + 'static,
+    ) -> T {
+        let state = self.read_state(State::clone);
+        tokio::task::spawn_blocking(move || query(&state))
+            .await
+            .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+    }
+
     /// Authenticates a read. Returns the caller and a context with the requested consistency, which also applies to
     /// the session check.
     ///

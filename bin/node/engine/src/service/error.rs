@@ -151,7 +151,7 @@ impl From<SubmitError> for ServiceError {
             SubmitError::Busy => Self::unavailable("busy", message),
             SubmitError::NoSpace | SubmitError::ReserveUsed => {
                 let hint = "nothing was done: an operator can free disk space, or an owner can delete content and \
-                            then run `chatctl admin undo ID --discard`";
+                            then run `chatctl admin undo ID --discard`, which frees nothing during a legal hold";
                 Self::new(Kind::Unavailable, "disk_full", message, hint)
             }
             SubmitError::CannotCompact | SubmitError::HostFull { .. } => {

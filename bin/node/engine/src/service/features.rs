@@ -31,6 +31,7 @@ pub(super) mod message;
 mod mrkdwn;
 mod notices;
 mod notifications;
+mod offboarding;
 pub(super) mod password;
 pub(super) mod password_resets;
 pub(super) mod pins;

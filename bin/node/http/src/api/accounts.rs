@@ -171,6 +171,9 @@ pub(crate) struct Me {
     /// The URL pattern for calls, if the team has one. Replace `{room}` with a random name. A `team` frame follows a change.
     #[serde(skip_serializing_if = "Option::is_none")]
     call_url: Option<String>,
+    /// True while a legal hold keeps everything that is deleted, edited or expires; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    legal_hold: bool,
     /// The end of a guest's access; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
@@ -204,6 +207,7 @@ impl Me {
             until: guest_until_us.map(rfc3339),
             team: call.team_name(),
             call_url: call.call_pattern(),
+            legal_hold: call.has_legal_hold(),
             profile,
         }
     }

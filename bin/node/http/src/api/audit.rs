@@ -3,7 +3,7 @@
 use axum::Json;
 use chat::{
     AuditAction, AuditView, FileRetention, RetentionPolicy, Setting,
-    audit::{BotChange, ImportChange},
+    audit::{BotChange, ChannelChange, GroupChange, ImportChange},
 };
 use engine::{
     clock::utc::rfc3339,
@@ -64,8 +64,11 @@ pub(crate) struct AuditEntry {
     /// The name of the user who did it; empty if the cluster did it.
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
-    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
-    /// `usergroup` (with the group in `user`, while it exists), `delete_usergroup`,
+    /// `create_channel`, `rename_channel`, `channel_title`, `channel_topic`, `archive_channel`, `unarchive_channel`,
+    /// `default_channel`, `announcement_channel`, `channel_retention`, `add_moderator`, `remove_moderator`,
+    /// `stop_repeating`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
+    /// `create_usergroup`, `usergroup_members`, `usergroup_bot`, `delete_usergroup` (each with the group in `user`),
+    /// `channel` and `usergroup` (any change before feature level 19), `legal_hold`, `offboard`, `delete_account`,
     /// `delete_channel` (without `channel` for a private one), `backup`, `offsite_on`, `offsite_off`,
     /// `create_bot`, `delete_bot`, `transfer_bot`,
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
@@ -79,6 +82,7 @@ pub(crate) struct AuditEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     user: Option<String>,
+    /// The channel, under its name at that time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     channel: Option<String>,
@@ -109,11 +113,11 @@ pub(crate) struct AuditEntry {
     /// For a channel whose retention was set to something else than a period: `forever` or `default`.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention_policy: Option<&'static str>,
-    /// The new name of a user or the team; empty if the team's was removed.
+    /// The new name of a user, a channel or the team; empty if the team's was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
     name: Option<String>,
-    /// The user's name before the change.
+    /// The user's or the channel's name before the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     former_name: Option<String>,
@@ -124,7 +128,7 @@ pub(crate) struct AuditEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     index: Option<String>,
-    /// The bot's new manager.
+    /// The new manager of the bot, or of an offboarded person's bots.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     manager: Option<String>,
@@ -148,16 +152,55 @@ pub(crate) struct AuditEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     until: Option<String>,
-    /// The number of claim links.
+    /// The number of claim links, or of transferred bots.
     #[serde(skip_serializing_if = "Option::is_none")]
     count: Option<u32>,
     /// Whether the export included other people's private conversations.
     #[serde(skip_serializing_if = "Option::is_none")]
     private: Option<bool>,
+    /// The authors to whom the export was limited.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    from: Vec<String>,
+    /// The public channels to which it was limited.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    channels: Vec<String>,
+    /// The number of private channels to which it was limited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    private_channels: Option<usize>,
+    /// The start of its period.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    after: Option<String>,
+    /// The end of its period.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    before: Option<String>,
+    /// True if it included deleted content.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    include_deleted: Option<bool>,
+    /// Whether the deleted account's messages are deleted too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    erase_messages: Option<bool>,
+    /// The number of the user group's new members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    added: Option<u32>,
+    /// The number of its former members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed: Option<u32>,
+    /// The slash command, without `/`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    /// The maximum size of one file, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file_bytes: Option<u64>,
+    /// The maximum size of all files, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    all_bytes: Option<u64>,
 }
 
 impl From<AuditView> for AuditEntry {
     fn from(view: AuditView) -> Self {
+        let export = view.export.unwrap_or_default();
         let entry = Self {
             id: view.index.to_string(),
             time: rfc3339(view.time_us),
@@ -166,6 +209,12 @@ impl From<AuditView> for AuditEntry {
             channel: view.channel,
             name: view.team_name,
             manager: view.manager,
+            from: export.from,
+            channels: export.channels,
+            private_channels: Some(export.private_channels).filter(|count| *count > 0),
+            after: export.after_us.map(rfc3339),
+            before: export.before_us.map(rfc3339),
+            include_deleted: export.includes_deleted.then_some(true),
             ..Self::default()
         };
         entry.with_action(view.action)
@@ -173,6 +222,7 @@ impl From<AuditView> for AuditEntry {
 }
 
 impl AuditEntry {
+    #[expect(clippy::too_many_lines, reason = "it has a row for every action")]
     fn with_action(self, action: AuditAction) -> Self {
         match action {
             AuditAction::RoleSet { role, .. } => self.with_role(role.as_str()),
@@ -184,7 +234,7 @@ impl AuditEntry {
             AuditAction::SsoRefused { .. } => Self { act: "sso_refused", ..self },
             AuditAction::IdentityMoved { .. } => Self { act: "move_identity", ..self },
             AuditAction::UserRenamed { from, to, .. } => {
-                self.with_rename(from.as_str(), to.as_str())
+                self.with_rename("rename_user", from.as_str(), to.as_str())
             }
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetMailed { .. } => Self { act: "mail_reset", ..self },
@@ -213,7 +263,23 @@ impl AuditEntry {
             AuditAction::BackupTaken { node, index } => {
                 Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..self }
             }
+            AuditAction::Bot { change: change @ BotChange::Command { name, .. }, .. } => {
+                Self { act: bot_act(change), command: Some(name.as_str().into()), ..self }
+            }
             AuditAction::Bot { change, .. } => Self { act: bot_act(change), ..self },
+            AuditAction::ChannelChanged { name, change, .. } => {
+                self.with_channel(name.as_str(), change)
+            }
+            AuditAction::UserGroupChanged { name, change } => {
+                self.with_group(name.as_str(), change)
+            }
+            AuditAction::CallUrlRemoved => Self { act: "call_url", enabled: Some(false), ..self },
+            AuditAction::Offboarded { transfer, .. } => {
+                Self { act: "offboard", count: transfer.map(|(_, count)| count), ..self }
+            }
+            AuditAction::AccountDeleted { erase_messages, .. } => {
+                Self { act: "delete_account", erase_messages: Some(erase_messages), ..self }
+            }
             AuditAction::Token { token, created, .. } => {
                 let act = if created { "create_token" } else { "revoke_token" };
                 Self { act, token: Some(token.to_string()), ..self }
@@ -231,7 +297,11 @@ impl AuditEntry {
             }
             AuditAction::UserGroup { deleted, .. } => Self { act: group_act(deleted), ..self },
             AuditAction::TeamRenamed => Self { act: "team_name", ..self },
-            AuditAction::FileLimitsSet { limits } => self.with_file_retention(limits.keep),
+            AuditAction::FileLimitsSet { limits } => Self {
+                file_bytes: Some(limits.file_bytes),
+                all_bytes: Some(limits.all_bytes),
+                ..self.with_file_retention(limits.keep)
+            },
             AuditAction::ChannelRetentionSet { keep, .. } => self.with_channel_retention(keep),
             AuditAction::UndoPeriodEnded { subject, discarded } => {
                 self.with_undo(subject, discarded)
@@ -246,6 +316,41 @@ impl AuditEntry {
         }
     }
 
+    fn with_channel(self, name: &str, change: ChannelChange) -> Self {
+        let (act, enabled) = match change {
+            ChannelChange::Renamed(to) => {
+                return self.with_rename("rename_channel", name, to.as_str());
+            }
+            ChannelChange::Retention(keep) => {
+                return Self { act: "channel_retention", ..self.with_channel_retention(keep) };
+            }
+            ChannelChange::Created => ("create_channel", None),
+            ChannelChange::Title => ("channel_title", None),
+            ChannelChange::Topic => ("channel_topic", None),
+            ChannelChange::Archived(true) => ("archive_channel", None),
+            ChannelChange::Archived(false) => ("unarchive_channel", None),
+            ChannelChange::Default(is_on) => ("default_channel", Some(is_on)),
+            ChannelChange::Announcement(is_on) => ("announcement_channel", Some(is_on)),
+            ChannelChange::Moderator { is_added: true, .. } => ("add_moderator", None),
+            ChannelChange::Moderator { is_added: false, .. } => ("remove_moderator", None),
+            ChannelChange::RepeatStopped(_) => ("stop_repeating", None),
+        };
+        Self { act, enabled, ..self }
+    }
+
+    fn with_group(self, name: &str, change: GroupChange) -> Self {
+        let (act, counts) = match change {
+            GroupChange::Created => ("create_usergroup", None),
+            GroupChange::Members { added, removed } => {
+                ("usergroup_members", Some((added, removed)))
+            }
+            GroupChange::Bot => ("usergroup_bot", None),
+            GroupChange::Deleted => ("delete_usergroup", None),
+        };
+        let (added, removed) = counts.unzip();
+        Self { act, user: Some(name.into()), added, removed, ..self }
+    }
+
     fn with_role(self, role: &'static str) -> Self {
         Self { act: "role", role: Some(role), ..self }
     }
@@ -254,8 +359,8 @@ impl AuditEntry {
         Self { role: Some("guest"), ..self.with_invite("invite", invite) }
     }
 
-    fn with_rename(self, from: &str, to: &str) -> Self {
-        Self { act: "rename_user", former_name: Some(from.into()), name: Some(to.into()), ..self }
+    fn with_rename(self, act: &'static str, from: &str, to: &str) -> Self {
+        Self { act, former_name: Some(from.into()), name: Some(to.into()), ..self }
     }
 
     fn with_invite(self, act: &'static str, invite: chat::InviteId) -> Self {
@@ -298,6 +403,7 @@ impl AuditEntry {
             Setting::LinkPreviews(scope) => {
                 return Self { act: "link_previews", link_previews: Some(scope.into()), ..self };
             }
+            Setting::LegalHold(is_on) => ("legal_hold", is_on),
             Setting::Push(is_on) => ("push", is_on),
             Setting::Email(is_on) => ("email", is_on),
             Setting::EmailText(is_on) => ("email_text", is_on),
@@ -336,7 +442,7 @@ const fn bot_act(change: BotChange) -> &'static str {
         BotChange::WebhookRemoved => "remove_webhook",
         BotChange::WebhookPaused { paused: true } => "pause_webhook",
         BotChange::WebhookPaused { paused: false } => "resume_webhook",
-        BotChange::CommandSet => "set_command",
-        BotChange::CommandRemoved => "remove_command",
+        BotChange::CommandSet | BotChange::Command { removed: false, .. } => "set_command",
+        BotChange::CommandRemoved | BotChange::Command { removed: true, .. } => "remove_command",
     }
 }

@@ -129,6 +129,9 @@ pub(crate) struct Bot {
     /// True if the bot is suspended; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     suspended: bool,
+    /// The number of its incoming webhooks that cannot post, for example because it has left their channel; absent if 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stopped_hooks: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     webhook: Option<WebhookStatus>,
     /// The first 32 methods of Slack's API that it has called and that Holdfast lacks; absent if there are none.
@@ -178,6 +181,7 @@ impl From<BotView> for Bot {
             manager: view.manager,
             unmanaged: view.is_unmanaged,
             suspended: view.suspended,
+            stopped_hooks: Some(view.stopped_hooks).filter(|count| *count > 0),
             webhook: view.webhook.map(WebhookStatus::from),
             unknown_methods: view.unknown_methods,
             problem: None,

@@ -364,6 +364,9 @@ pub(crate) struct Channel {
     /// The retention period in seconds; absent if messages are kept forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) retention: Option<u64>,
+    /// True while a legal hold keeps everything that is deleted, edited or expires; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    legal_hold: bool,
     #[cfg_attr(test, schema(value_type = schema::Seq))]
     pub(crate) last_seq: u64,
 }
@@ -397,6 +400,7 @@ impl From<ChannelView> for Channel {
             newcomers: view.is_default,
             created: rfc3339(view.created_us),
             retention: view.retention_us.map(|us| us / chat::limits::SECOND_US),
+            legal_hold: view.is_held,
             last_seq: view.last_seq,
         }
     }

@@ -59,8 +59,11 @@ async fn create_ticket(
 ) -> Result<Json<DownloadTicket>, ApiError> {
     let (id, token) = (file_id(&id)?, bearer_text(&headers)?.ok_or_else(no_token)?);
     let (ticket, expires_us) = call.create_ticket(caller, id, token)?;
-    let url = format!("/v1/files/{id}/download?ticket={ticket}");
-    Ok(Json(DownloadTicket { url, expires: rfc3339(expires_us) }))
+    Ok(Json(DownloadTicket::new(&format!("/v1/files/{id}/download"), &ticket, expires_us)))
+}
+
+pub(super) fn expired_ticket() -> ApiError {
+    ApiError::unauthenticated("the download link has expired: start the download again")
 }
 
 async fn download(
@@ -71,9 +74,7 @@ async fn download(
     Params(TicketQuery { ticket }): Params<TicketQuery>,
 ) -> Result<Response, ApiError> {
     let id = file_id(&id)?;
-    let expired =
-        || ApiError::unauthenticated("the download link has expired: start the download again");
-    let token = api.service.ticket_hash(&ticket, id).ok_or_else(expired)?;
+    let token = api.service.ticket_hash(&ticket, id).ok_or_else(expired_ticket)?;
     let (caller, call) = call.reader(token, Freshness::Linearizable).await?;
     let mut about = call.file(caller, id)?.about;
     // Without its type, an image is not shown inline.
@@ -91,17 +92,17 @@ fn media_type(kind: &str) -> Option<HeaderValue> {
     HeaderValue::from_str(kind).ok().filter(|_| !subtype.contains('+'))
 }
 
-/// The query of `GET /v1/files/{id}/download`.
+/// The query of a download with a ticket.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(crate) struct TicketQuery {
-    /// The ticket from `GET /v1/files/{id}/ticket`.
-    ticket: String,
+    /// The ticket, which is part of the URL that its request has returned.
+    pub(super) ticket: String,
 }
 
-/// A URL for downloading one file.
+/// A URL for downloading one file or export.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DownloadTicket {
@@ -110,4 +111,10 @@ pub(crate) struct DownloadTicket {
     /// The time until which a download can start or resume.
     #[cfg_attr(test, schema(value_type = schema::Time))]
     expires: String,
+}
+
+impl DownloadTicket {
+    pub(super) fn new(path: &str, ticket: &str, expires_us: u64) -> Self {
+        Self { url: format!("{path}?ticket={ticket}"), expires: rfc3339(expires_us) }
+    }
 }

@@ -3,41 +3,66 @@
 use std::{io, time::Duration};
 
 use axum::{
-    Extension,
+    Extension, Json,
     body::{Body as ResponseBody, Bytes},
-    http::header,
+    extract::State,
+    http::{HeaderMap, header},
     response::{IntoResponse as _, Response},
 };
 use engine::{
     file_error::chain,
-    service::{Caller, export::Export},
+    service::{
+        Caller, Freshness, RequestContext,
+        export::{Export, ExportRequest},
+    },
 };
 use futures_util::{Stream, stream};
 use serde::Deserialize;
 use tokio::{runtime::Handle, sync::mpsc, task::spawn_blocking, time::timeout};
 
-#[cfg(test)]
-use crate::request::Fresh;
+use super::downloads::{DownloadTicket, TicketQuery, expired_ticket};
 use crate::{
-    auth::{Reader, Writer},
+    Api,
+    auth::{Reader, Writer, bearer_text, no_token},
     error::ApiError,
     limits,
     linger::Linger,
     request::{Body, Key, Params},
     wire::ReadQuery,
 };
+#[cfg(test)]
+use crate::{request::Fresh, schema};
 
 super::table! {
     /// Export the team's history.
     ///
     /// The response is a zip in Slack's export format, with the files. It holds the public channels and your own
     /// conversations, and with `private` everybody else's too. Owners only. The audit log records every request that
-    /// succeeds, also if it repeats an idempotency key.
+    /// succeeds with its filters, also if it repeats an idempotency key.
+    ///
+    /// With a filter, it has only the matching messages, their files, and the people whom they name.
     ///
     /// A node serves one team export at a time. If an export fails, the response is aborted and is not a valid zip.
     post "/v1/admin/export" => export_team {
         tag = "admin", request_body = ExportTeam,
         responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
+    }
+
+    /// Get a URL from which a browser can download an export of the team without a token.
+    ///
+    /// It checks the request as the export does. The URL works on every node for one minute, while your session lasts.
+    post "/v1/admin/export/ticket" => export_ticket {
+        tag = "admin", request_body = ExportTeam,
+        responses((status = 200, description = "The URL", body = DownloadTicket)),
+    }
+
+    /// Download an export of the team with a ticket. The audit log records every download.
+    get "/v1/export/download" => export_with_ticket {
+        tag = "admin", security(()), params(TicketQuery),
+        responses(
+            (status = 200, description = "The export", body = String, content_type = "application/zip"),
+            (status = 401, description = "The ticket is invalid or has expired, or its session has ended"),
+        ),
     }
 
     /// Export your own data.
@@ -58,7 +83,31 @@ async fn export_team(
     Extension(linger): Extension<Linger>,
     Body(body): Body<ExportTeam>,
 ) -> Result<Response, ApiError> {
-    Ok(respond(caller, &linger, call.export_team(caller, body.private.unwrap_or(false)).await?))
+    let export = call.resolve_export(caller, &body.into()).await?;
+    Ok(respond(caller, &linger, call.export_team(caller, export).await?))
+}
+
+async fn export_ticket(
+    headers: HeaderMap,
+    Writer { caller, call }: Writer,
+    _: Key,
+    Body(body): Body<ExportTeam>,
+) -> Result<Json<DownloadTicket>, ApiError> {
+    let token = bearer_text(&headers)?.ok_or_else(no_token)?;
+    let export = call.resolve_export(caller, &body.into()).await?;
+    let (ticket, expires_us) = call.export_ticket(caller, &export, token)?;
+    Ok(Json(DownloadTicket::new("/v1/export/download", &ticket, expires_us)))
+}
+
+async fn export_with_ticket(
+    State(api): State<Api>,
+    call: RequestContext,
+    Extension(linger): Extension<Linger>,
+    Params(TicketQuery { ticket }): Params<TicketQuery>,
+) -> Result<Response, ApiError> {
+    let (token, export) = api.service.open_export_ticket(&ticket).ok_or_else(expired_ticket)?;
+    let (caller, _) = call.reader(token, Freshness::Linearizable).await?;
+    Ok(respond(caller, &linger, call.export_team(caller, export).await?))
 }
 
 async fn export_personal(
@@ -116,6 +165,29 @@ fn stream_from_thread(
 pub(crate) struct ExportTeam {
     /// Set to `true` to include other people's private channels, group DMs and direct messages.
     private: Option<bool>,
+    /// Export only the messages of these users.
+    #[serde(default)]
+    #[cfg_attr(test, schema(value_type = Vec<schema::Name>, max_items = 100))]
+    from: Vec<String>,
+    /// Export only the messages in these channels.
+    #[serde(default)]
+    #[cfg_attr(test, schema(value_type = Vec<schema::Name>, max_items = 100))]
+    channels: Vec<String>,
+    /// Export only the messages that were sent at or after this time. A date means midnight in UTC.
+    after: Option<String>,
+    /// Export only the messages that were sent before this time or date.
+    before: Option<String>,
+    /// Set to `true` to add what a legal hold keeps and the channels in their undo period, below `__deleted/`.
+    include_deleted: Option<bool>,
+}
+
+impl From<ExportTeam> for ExportRequest {
+    fn from(
+        ExportTeam { private, from, channels, after, before, include_deleted }: ExportTeam,
+    ) -> Self {
+        let (private, includes_deleted) = (private == Some(true), include_deleted == Some(true));
+        Self { private, from, channels, after, before, includes_deleted }
+    }
 }
 
 #[cfg(test)]

@@ -11,17 +11,18 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::tokens::IdPaging;
 use crate::{
     auth::Reader,
     error::ApiError,
-    request::{Body, Key, Params, Segment},
+    request::{Body, Key, Params, Segment, Segments},
     wire::{Id, Page, ReadQuery, is_false, parse_id, parse_time},
 };
 #[cfg(test)]
 use crate::{request::Fresh, schema};
 
 super::table! {
-    /// List your scheduled messages and reminders by time. A message leaves the list when it is posted.
+    /// List your scheduled messages and reminders by time. A message leaves the list when it is posted, unless it repeats.
     get "/v1/scheduled" => scheduled [guest] {
         tag = "message",
         params(Fresh),
@@ -36,7 +37,7 @@ super::table! {
 
     /// Replace an item's text and time. One that has ended is pending again.
     ///
-    /// Without `every`, a reminder that repeats keeps its days and its time zone.
+    /// Without `every`, an item that repeats keeps its days and its time zone.
     put "/v1/scheduled/{id}" => reschedule [guest] {
         tag = "message", request_body = Reschedule,
         params(("id" = schema::DecimalId, Path)),
@@ -51,10 +52,28 @@ super::table! {
     }
 
     /// Send a scheduled message now, also one that has failed or is held. It is posted once, within a second.
+    ///
+    /// One that repeats then continues at its usual times.
     post "/v1/scheduled/{id}/send" => send_scheduled [guest] {
         tag = "message",
         params(("id" = schema::DecimalId, Path)),
         responses((status = 204, description = "The message is due")),
+    }
+
+    /// List the repeating messages that have posted in a channel, oldest first.
+    ///
+    /// For its moderators, and for admins in a public channel.
+    get "/v1/channels/{name}/repeating" => repeating {
+        tag = "channel",
+        params(("name" = schema::Name, Path), IdPaging),
+        responses((status = 200, description = "A page of repeating messages", body = Page<RepeatingMessage>)),
+    }
+
+    /// Stop a repeating message in a channel. Its author is notified.
+    delete "/v1/channels/{name}/repeating/{id}" => stop_repeating {
+        tag = "channel",
+        params(("name" = schema::Name, Path), ("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The message was stopped")),
     }
 }
 
@@ -78,21 +97,28 @@ async fn schedule(
     let (to, message) =
         (to.as_deref().map(Target::parse_lenient), message.map(|id| MessageId(id.0)));
     let due_us = parse_time("at", &at)?;
-    let action = match repeat(every, zone)? {
-        None => ScheduleAction::Create { to, message, thread_only, text, due_us },
-        Some(repeat) if to.is_none() => {
-            ScheduleAction::CreateRepeating { message, text, due_us, repeat }
-        }
-        Some(_) => return Err(ApiError::malformed("only a reminder can repeat")),
+    let action = match (to, repeat(every, zone)?) {
+        (to, None) => ScheduleAction::Create { to, message, thread_only, text, due_us },
+        (None, Some(repeat)) => ScheduleAction::CreateRepeating { message, text, due_us, repeat },
+        (Some(to), Some(repeat)) => ScheduleAction::CreateRepeatingMessage {
+            to,
+            message,
+            thread_only,
+            text,
+            due_us,
+            repeat,
+        },
     };
     let (id, not_notified) = call.schedule(caller, key.id, action).await?;
     Ok((StatusCode::CREATED, Json(ScheduledId { id: id.to_string(), not_notified })))
 }
 
 fn repeat(interval: Option<Interval>, zone: Option<String>) -> Result<Option<Repeat>, ApiError> {
-    let every = INTERVALS.into_iter().find(|(it, _)| Some(*it) == interval).map(|(_, every)| every);
+    let every = [Every::Day, Every::Weekday, Every::Week]
+        .into_iter()
+        .find(|it| interval == Some((*it).into()));
     if every.is_some() != zone.is_some() {
-        return Err(ApiError::malformed("a reminder that repeats needs both `every` and `zone`"));
+        return Err(ApiError::malformed("an item that repeats needs both `every` and `zone`"));
     }
     Ok(every.zip(zone).map(|(every, zone)| Repeat { every, zone }))
 }
@@ -136,6 +162,55 @@ async fn cancel_scheduled(
     Ok(StatusCode::NO_CONTENT)
 }
 
+async fn repeating(
+    call: RequestContext,
+    caller: Caller,
+    Segment(channel): Segment,
+    Params(paging): Params<IdPaging>,
+) -> Result<Json<Page<RepeatingMessage>>, ApiError> {
+    let (items, next) = call.repeating_in(caller, &channel, paging.after().0, paging.limit).await?;
+    let items = items.into_iter().map(|it| RepeatingMessage {
+        id: it.id.to_string(),
+        user: it.user,
+        every: it.repeat.every.into(),
+        zone: it.repeat.zone,
+        at: rfc3339(it.due_us),
+        message: it.last_post.to_string(),
+    });
+    Ok(Json(Page { items: items.collect(), next: next.map(|id| id.to_string()) }))
+}
+
+async fn stop_repeating(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segments(channel, id): Segments,
+) -> Result<StatusCode, ApiError> {
+    let id = parse_id(&id).ok_or(Rejection::NoSuchScheduled)?;
+    call.stop_repeating(caller, key.id, &channel, id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// A repeating message, as its channel's moderators see it.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct RepeatingMessage {
+    #[cfg_attr(test, schema(value_type = schema::DecimalId))]
+    id: String,
+    /// The author.
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    user: String,
+    every: Interval,
+    /// The time zone in which it repeats.
+    zone: String,
+    /// Its next time.
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    at: String,
+    /// The latest message that it has posted.
+    #[cfg_attr(test, schema(value_type = schema::DecimalId))]
+    message: String,
+}
+
 /// A message or a reminder for a time within the coming year.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -155,7 +230,7 @@ pub(crate) struct NewScheduled {
     /// Show the reply only in its thread.
     #[serde(default)]
     thread_only: bool,
-    /// The days on which a reminder comes again, at the local time of `at`.
+    /// The days on which it comes again, at the local time of `at`.
     every: Option<Interval>,
     /// With `every`, the name of the time zone, such as `Europe/Berlin`.
     zone: Option<String>,
@@ -170,28 +245,32 @@ pub(crate) struct Reschedule {
     text: String,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     at: String,
-    /// The days on which a reminder comes again, at the local time of `at`.
+    /// The days on which it comes again, at the local time of `at`.
     every: Option<Interval>,
     /// With `every`, the name of the time zone, such as `Europe/Berlin`.
     zone: Option<String>,
 }
 
-/// The days on which a reminder repeats. `weekday` is Monday to Friday.
+/// The days on which an item repeats. `weekday` is Monday to Friday.
 #[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
-enum Interval {
+pub(super) enum Interval {
     Never,
     Day,
     Weekday,
     Week,
 }
 
-const INTERVALS: [(Interval, Every); 3] = [
-    (Interval::Day, Every::Day),
-    (Interval::Weekday, Every::Weekday),
-    (Interval::Week, Every::Week),
-];
+impl From<Every> for Interval {
+    fn from(every: Every) -> Self {
+        match every {
+            Every::Day => Self::Day,
+            Every::Weekday => Self::Weekday,
+            Every::Week => Self::Week,
+        }
+    }
+}
 
 /// The id of a scheduled item. The posted message gets another.
 #[derive(Serialize)]
@@ -223,7 +302,7 @@ struct ScheduledItem {
     message: Option<String>,
     #[serde(skip_serializing_if = "is_false")]
     thread_only: bool,
-    /// The days on which a reminder repeats. Each time, it leaves a past reminder with another id.
+    /// The days on which it repeats. Each time, a reminder leaves a past reminder with another id.
     #[serde(skip_serializing_if = "Option::is_none")]
     every: Option<Interval>,
     /// The time zone in which it repeats.
@@ -259,10 +338,7 @@ impl From<ScheduledView> for ScheduledItem {
             at: rfc3339(item.due_us),
             message: item.message.map(|id| id.to_string()),
             thread_only: item.thread_only,
-            every: INTERVALS
-                .into_iter()
-                .find(|(_, it)| repeat.as_ref().is_some_and(|rule| rule.every == *it))
-                .map(|it| it.0),
+            every: repeat.as_ref().map(|rule| rule.every.into()),
             zone: repeat.map(|rule| rule.zone),
             state,
             ended: item.ended.map(|(index, ..)| index.to_string()),

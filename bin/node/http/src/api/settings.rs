@@ -94,6 +94,9 @@ pub(crate) struct Settings {
     call_url: String,
     /// Whether web clients may keep recent messages on their devices.
     device_snapshots: bool,
+    /// Whether a legal hold keeps everything that is deleted, edited or expires. It stays on during the undo period of
+    /// its end.
+    legal_hold: bool,
 }
 
 /// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
@@ -133,6 +136,8 @@ pub(crate) struct ChangeSettings {
     call_url: Option<String>,
     /// Whether web clients may keep recent messages on their devices.
     device_snapshots: Option<bool>,
+    /// Turns the legal hold on at once, or off after the undo period.
+    legal_hold: Option<bool>,
 }
 
 /// The registration policy: open to everyone, by invite only, or closed.
@@ -179,6 +184,7 @@ impl From<service::Settings> for Settings {
             link_previews,
             call_url,
             device_snapshots,
+            legal_hold,
         } = settings;
         Self {
             name,
@@ -198,6 +204,7 @@ impl From<service::Settings> for Settings {
             link_previews: link_previews.into(),
             call_url,
             device_snapshots,
+            legal_hold,
         }
     }
 }
@@ -219,6 +226,7 @@ impl ChangeSettings {
             self.email_text.map(Setting::EmailText),
             self.link_previews.map(|it| Setting::LinkPreviews(it.into())),
             self.device_snapshots.map(Setting::DeviceSnapshots),
+            self.legal_hold.map(Setting::LegalHold),
         ];
         let (enabled, group) = (self.sso_signup, self.sso_group);
         let others = [

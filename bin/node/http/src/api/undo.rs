@@ -1,4 +1,4 @@
-//! Pending actions: deleted channels and shorter retentions during their undo period.
+//! Pending actions: deletions, shorter retentions and the end of a legal hold during their undo period.
 
 use axum::{Json, http::StatusCode};
 use chat::{
@@ -41,7 +41,8 @@ super::table! {
 
     /// Let a pending action take effect now.
     ///
-    /// Owners only, and only while writes are refused for lack of disk space.
+    /// Owners only, and only while writes are refused for lack of disk space. Nothing can be discarded during a legal
+    /// hold, nor can its end.
     post "/v1/undo/{id}/discard" => discard {
         tag = "admin",
         params(("id" = schema::DecimalId, Path)),
@@ -55,13 +56,14 @@ async fn list(
     caller: Caller,
     Params(paging): Params<IdPaging>,
 ) -> Result<Json<PendingActions>, ApiError> {
-    let PendingPage { items, next, undo_within_us, erase_within_us } =
+    let PendingPage { items, next, undo_within_us, erase_within_us, legal_hold } =
         call.pending_actions(caller, paging.after().0, paging.limit).await?;
     Ok(Json(PendingActions {
         items: items.into_iter().map(|view| PendingAction::new(view, erase_within_us)).collect(),
         next: next.map(|id| id.to_string()),
         undo_within: undo_within_us / SECOND_US,
         erase_within: erase_within_us / SECOND_US,
+        legal_hold,
     }))
 }
 
@@ -121,6 +123,9 @@ struct PendingActions {
     undo_within: u64,
     #[cfg_attr(test, schema(value_type = schema::EraseWithin))]
     erase_within: u64,
+    /// True while a legal hold keeps everything that is deleted, edited or expires; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    legal_hold: bool,
 }
 
 /// An action that waits for the end of its undo period.
@@ -129,7 +134,8 @@ struct PendingActions {
 pub(super) struct PendingAction {
     #[cfg_attr(test, schema(value_type = schema::DecimalId))]
     id: String,
-    /// `delete_channel`, `channel_retention`, `retention`, `file_retention` or `undo_within`.
+    /// `delete_channel`, `channel_retention`, `retention`, `file_retention`, `undo_within`, `delete_account` or
+    /// `end_legal_hold`.
     action: &'static str,
     /// The user who requested it.
     by: String,
@@ -137,13 +143,23 @@ pub(super) struct PendingAction {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     channel: Option<String>,
+    /// The account that it deletes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    user: Option<String>,
+    /// True if that account's messages are deleted too; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    erase_messages: bool,
+    /// True if a legal hold keeps what it deletes; otherwise absent. A deletion then stays pending after `until`.
+    #[serde(skip_serializing_if = "is_false")]
+    held: bool,
     /// The new retention or undo period in seconds. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     period: Option<u64>,
     /// The time at which it takes effect and can no longer be undone.
     #[cfg_attr(test, schema(value_type = schema::Time))]
     until: String,
-    /// The time by which its content is erased from all disks. Absent for `undo_within`.
+    /// The time by which its content is erased from all disks. Absent if it deletes nothing, or is `held`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     erased_by: Option<String>,
@@ -165,6 +181,8 @@ impl PendingAction {
             by,
             due_us,
             channel,
+            account,
+            is_held,
             within_us,
             is_abandoned,
             needs_heir,
@@ -175,9 +193,12 @@ impl PendingAction {
             action: action_name(subject),
             by,
             channel,
+            erase_messages: account.as_ref().is_some_and(|(_, erases)| *erases),
+            user: account.map(|(name, _)| name),
+            held: is_held,
             period: within_us.map(|within_us| within_us / SECOND_US),
             until: rfc3339(due_us),
-            erased_by: (subject != Subject::UndoPeriod)
+            erased_by: (subject.deletes() && !is_held)
                 .then(|| rfc3339(due_us.saturating_add(erase_within_us))),
             last_member_left: is_abandoned,
             undo_joins: needs_heir,
@@ -193,5 +214,7 @@ pub(super) const fn action_name(subject: Subject) -> &'static str {
         Subject::TeamRetention => "retention",
         Subject::FileRetention => "file_retention",
         Subject::UndoPeriod => "undo_within",
+        Subject::LegalHold => "end_legal_hold",
+        Subject::Account(_) => "delete_account",
     }
 }

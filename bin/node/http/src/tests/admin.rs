@@ -154,11 +154,24 @@ async fn channel_moderation_renames_archives_and_removes_members_and_messages() 
     let late = node.post("/v1/messages", &ann, json!({"to": "#all", "text": "hi"})).await;
     assert_eq!((late.status, late.code()), (StatusCode::CONFLICT, "channel_archived"));
     let log = node.get("/v1/admin/audit?limit=2", &olga).await;
-    assert_eq!(log.json["items"][0]["act"], "channel", "{}", log.json);
+    assert_eq!(log.json["items"][0]["act"], "archive_channel", "{}", log.json);
     let next = log.json["next"].as_str().unwrap();
     let more = node.get(&format!("/v1/admin/audit?before={next}"), &olga).await;
     let acts: Vec<_> = more.json["items"].as_array().unwrap().iter().map(|it| &it["act"]).collect();
-    assert_eq!(acts, ["channel", "remove_message"], "{}", more.json);
+    assert_eq!(
+        acts,
+        [
+            "remove_member",
+            "add_moderator",
+            "rename_channel",
+            "default_channel",
+            "channel_topic",
+            "remove_message",
+            "create_channel"
+        ],
+        "{}",
+        more.json
+    );
     let used = node.get("/v1/admin/usage", &olga).await;
     assert_eq!(used.json["items"][0], json!({"what": "accounts", "used": 3, "limit": 1_000_000}));
     for path in ["/v1/admin/audit", "/v1/admin/usage"] {
@@ -213,9 +226,9 @@ async fn display_name_and_status_appear_everywhere() {
 async fn the_audit_log_shows_every_new_retention_period() {
     let (node, olga) = start_with_owner().await;
     for (path, retention, expected) in [
-        ("/v1/channels/general", json!(86_400), json!(["channel", 86_400, null])),
-        ("/v1/channels/general", json!("forever"), json!(["channel", null, "forever"])),
-        ("/v1/channels/general", json!("default"), json!(["channel", null, "default"])),
+        ("/v1/channels/general", json!(86_400), json!(["channel_retention", 86_400, null])),
+        ("/v1/channels/general", json!("forever"), json!(["channel_retention", null, "forever"])),
+        ("/v1/channels/general", json!("default"), json!(["channel_retention", null, "default"])),
         ("/v1/admin/files", json!(172_800), json!(["file_limits", 172_800, null])),
         ("/v1/admin/settings", json!(259_200), json!(["retention", 259_200, null])),
     ] {

@@ -77,7 +77,7 @@ async fn channel_deleted_by_an_owner_is_unreadable() {
             assert!(!response.json.to_string().contains("hunter2"), "{path}: {response:?}");
         }
     }
-    let audited = &node.get("/v1/admin/audit", &olga).await.json["items"][0];
+    let audited = &node.get("/v1/admin/audit", &olga).await.json["items"][1];
     assert_eq!([&audited["act"], &audited["channel"]], ["delete_channel", "general"]);
 }
 

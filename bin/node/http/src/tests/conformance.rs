@@ -10,10 +10,11 @@ use super::{
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
-const OPEN: [&str; 15] = [
+const OPEN: [&str; 16] = [
     "/v1/reset/request",
     "/v1/email/unsubscribe/{token}",
     "/v1/files/{id}/download",
+    "/v1/export/download",
     "/healthz",
     "/readyz",
     "/v1/openapi.json",
@@ -80,7 +81,7 @@ impl Route {
             .replace("{emoji}", "%F0%9F%91%8D");
         let query = match self.path {
             "/v1/cluster/hash" => "?index=1",
-            "/v1/files/{id}/download" => "?ticket=invalid",
+            "/v1/files/{id}/download" | "/v1/export/download" => "?ticket=invalid",
             "/v1/presence" => "?users=bob",
             "/v1/search" => "?q=hello",
             _ => "",
@@ -233,7 +234,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "peer" => json!("b.example.org:7410"),
         "client" => json!("https://b.example.org:7411"),
         "disk" | "new_disk" | "id" | "keep" | "time" | "setting" => json!(null),
-        "erase_messages" | "private" | "thread_only" => json!(false),
+        "erase_messages" | "include_deleted" | "private" | "thread_only" => json!(false),
         "account_password" | "invite" | "reply_to" | "after_request" => json!(null),
         "title" | "topic" | "job_title" | "time_zone" | "call_url" => json!(""),
         "link_previews" => json!("off"),
@@ -244,10 +245,10 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "min_copies" => json!(1),
         "file_bytes" | "all_bytes" => json!(1 << 20),
         "uses" | "expires_in" | "status" | "status_until" | "role" => json!(null),
-        "channels" | "files" | "steps" | "origins" | "profiles" => json!([]),
+        "channels" | "files" | "from" | "steps" | "origins" | "profiles" => json!([]),
         "import" => json!("1"),
         "first" | "revision" => json!(0),
-        "after" | "as_of" => json!(null),
+        "after" | "before" | "as_of" | "legal_hold" => json!(null),
         "file" => json!("6"),
         "display_name" => json!("Ann"),
         "retention" => json!("forever"),

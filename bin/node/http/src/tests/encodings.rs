@@ -70,6 +70,8 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
             ],
         ),
         ("ExportTeam", vec![("private", json!(true))]),
+        ("Successor", vec![("to", json!("ann"))]),
+        ("DeleteUser", vec![("erase_messages", json!(true))]),
         (
             "ChangeFiles",
             vec![

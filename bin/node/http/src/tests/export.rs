@@ -12,7 +12,7 @@ use engine::{
     genesis::token_hash,
     service::{
         ServiceError,
-        export::{Export, ExportFailed, PERSONAL_EXPORTS_MAX},
+        export::{Export, ExportFailed, ExportRequest, PERSONAL_EXPORTS_MAX},
     },
 };
 use reqwest::{Method, RequestBuilder, StatusCode};
@@ -142,7 +142,10 @@ impl Team {
         let call = self.node.service.request_context(Instant::now() + Duration::from_secs(60));
         let caller = call.caller(token_hash(token)).await?;
         match private {
-            Some(private) => call.export_team(caller, private).await,
+            Some(private) => {
+                let request = ExportRequest { private, ..ExportRequest::default() };
+                call.export_team(caller, call.resolve_export(caller, &request).await?).await
+            }
             None => call.export_personal(caller),
         }
     }
@@ -385,4 +388,66 @@ async fn personal_exports_are_limited_and_cannot_block_a_team_export() {
     drop(running);
     team.admit(bob, None).await.unwrap();
     team.admit(cat, Some(true)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ticket_downloads_a_filtered_export_with_deleted_channels() {
+    let team = Team::start().await;
+    team.node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
+    team.channel(&team.bob, "ops", false, &["cat"]).await;
+    team.attach(&team.bob, "#ops", "by bob", 9).await;
+    team.attach(&team.cat, "#ops", "by cat", 9).await;
+    team.post(&team.bob, json!({"to": "#general", "text": "elsewhere"})).await;
+    team.node.write(&team.ann, "DELETE /v1/channels/ops", json!({})).await;
+
+    let request = json!({"from": ["@Bob"], "channels": ["#ops"], "after": "2020-01-01", "include_deleted": true});
+    let ticket = team.node.write(&team.ann, "POST /v1/admin/export/ticket", request).await;
+    let download = || team.node.request(Method::GET, ticket["url"].as_str().unwrap()).send();
+    let zip = Unpacked::of(&download().await.unwrap().bytes().await.unwrap());
+    assert_eq!(zip.values("", "text"), ["by bob"]);
+    assert_eq!(zip.values("__deleted/channels/ops/", "text"), ["by bob"]);
+    assert_eq!(zip.values("__deleted/channels.json", "name"), ["ops"]);
+    assert_eq!(
+        (zip.uploads(), zip.values("users.json", "name")),
+        (vec!["by bob"], vec!["ann".to_owned(), "bob".to_owned()])
+    );
+    let audited = &team.node.get("/v1/admin/audit", &team.ann).await.json["items"][0];
+    assert_eq!(
+        [&audited["from"], &audited["channels"], &audited["include_deleted"]],
+        [&json!(["bob"]), &json!(["ops"]), &json!(true)]
+    );
+
+    team.act(&team.ann, "POST /v1/logout").await;
+    assert_eq!(download().await.unwrap().status(), StatusCode::UNAUTHORIZED);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_filter_is_refused_with_its_cause_and_is_not_audited() {
+    let team = Team::start().await;
+    team.channel(&team.bob, "board", true, &[]).await;
+    let audit = async || team.node.get("/v1/admin/audit", &team.ann).await.json;
+    let before = audit().await;
+    let cases = [
+        (json!({"from": ["bob", "nobody"]}), "no_such_user", "`nobody`"),
+        (json!({"channels": ["board"]}), "no_such_channel", "`board`"),
+        (json!({"after": "2027-02-30"}), "malformed", "`2027-02-30`"),
+        (
+            json!({"after": "2027-03-01", "before": "2027-03-01"}),
+            "export_filter_invalid",
+            "before its end",
+        ),
+    ];
+    for (body, code, cause) in cases {
+        for path in ["/v1/admin/export", "/v1/admin/export/ticket"] {
+            let refused =
+                team.node.call(Method::POST, path, Some(&team.ann), Some(body.clone())).await;
+            assert_eq!(
+                (refused.code(), refused.json.to_string().contains(cause)),
+                (code, true),
+                "{}",
+                refused.json
+            );
+        }
+    }
+    assert_eq!(audit().await, before);
 }

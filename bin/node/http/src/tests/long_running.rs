@@ -5,7 +5,10 @@ use std::{assert_matches, time::Duration};
 use chat::{Action, FileId, Setting, TeamAction, limits::CHUNK_BYTES_MAX};
 use engine::{
     genesis::token_hash,
-    service::{BackupFailed, export::ExportFailed},
+    service::{
+        BackupFailed,
+        export::{ExportFailed, ExportRequest},
+    },
 };
 use reqwest::Method;
 use serde_json::json;
@@ -120,7 +123,8 @@ async fn downloads_sockets_and_scheduled_messages_end_with_the_access_behind_the
         let call = node.service.request_context(Instant::now() + Duration::from_secs(60));
         let caller = call.caller(token_hash(&bob)).await.unwrap();
         let backup = call.backup(caller, true).await.unwrap();
-        let export = call.export_team(caller, true).await.unwrap();
+        let export = call.resolve_export(caller, &ExportRequest::default()).await.unwrap();
+        let export = call.export_team(caller, export).await.unwrap();
         let file = FileId(id.as_str().unwrap().parse().unwrap());
         let mut download = call.download(caller, file, 0..5 * CHUNK_BYTES_MAX as u64).unwrap();
         download.next().await.unwrap().unwrap();

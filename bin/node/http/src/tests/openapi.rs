@@ -151,6 +151,7 @@ fn every_operation_is_fully_documented() {
             "/v1/sso/finish",
             "/v1/sso/verify",
             "/v1/files/{id}/download",
+            "/v1/export/download",
         ];
         let is_open = open.contains(&path) || method == "options" || at == "post /v1/hooks/{id}";
         assert_eq!(operation["security"].is_null(), !is_open && path != "/v1/events", "{at}");

@@ -71,6 +71,8 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/admin/settings", "", Needs::Admin),
     ("/v1/admin/sso", "", Needs::Admin),
     ("/v1/admin/usage", "", Needs::Admin),
+    ("/v1/admin/usage/details", "", Needs::Admin),
+    ("/v1/admin/users/{name}/offboarding", "", Needs::Admin),
     ("/v1/admin/users/{name}/email", "", Needs::Admin),
     ("/v1/admin/users/{name}/totp", "", Needs::Admin),
     ("/v1/bots", "", Needs::Admin),
@@ -83,6 +85,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/channels/{name}/messages", "?collapsed=true", Needs::Channel),
     ("/v1/channels/{name}/notices", "", Needs::Channel),
     ("/v1/channels/{name}/pins", "", Needs::Channel),
+    ("/v1/channels/{name}/repeating", "", Needs::Channel),
     ("/v1/cluster", "", Needs::Session),
     ("/v1/cluster/hash", "?index=1", Needs::Session),
     ("/v1/cluster/timeline", "", Needs::Session),
@@ -93,6 +96,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/email/unsubscribe/{token}", "", Needs::Nothing),
     ("/v1/emoji", "", Needs::Session),
     ("/v1/events", "", Needs::Session),
+    ("/v1/export/download", "", Needs::Record),
     ("/v1/files/{id}", "", Needs::Attachment),
     ("/v1/files/{id}", "", Needs::Avatar),
     ("/v1/files/{id}/download", "", Needs::Attachment),
@@ -138,6 +142,7 @@ enum Loss {
     DeletedForSelf,
     DeletedByAuthor,
     DeletedByModerator,
+    DeletedDuringHold,
     Kicked,
     Left,
     PrivateChannelDeleted,
@@ -154,10 +159,11 @@ enum Loss {
 }
 
 impl Loss {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::DeletedForSelf,
         Self::DeletedByAuthor,
         Self::DeletedByModerator,
+        Self::DeletedDuringHold,
         Self::Kicked,
         Self::Left,
         Self::PrivateChannelDeleted,
@@ -178,7 +184,9 @@ impl Loss {
         let message = [TEXT, FILE_NAME, FILE_BYTES, THUMBNAIL];
         match self {
             Self::DeletedForSelf | Self::DeletedByAuthor => [&message[..], &[DIRECT_TEXT]].concat(),
-            Self::DeletedByModerator | Self::MessageRetention => message.to_vec(),
+            Self::DeletedByModerator | Self::DeletedDuringHold | Self::MessageRetention => {
+                message.to_vec()
+            }
             Self::Kicked
             | Self::Left
             | Self::PrivateChannelDeleted
@@ -251,6 +259,8 @@ struct Team {
     avatar: String,
     /// A download URL that Bob got for the file while he could read it.
     ticket: String,
+    /// The same for an export.
+    export_ticket: String,
     /// An index at which Bob could read everything.
     index: u64,
 }
@@ -291,11 +301,26 @@ impl Team {
             write(&bob, &format!("PUT /v1/messages/{id}/saved"), Value::Null).await;
             write(&bob, &format!("PUT /v1/messages/{id}/follow"), Value::Null).await;
         }
+        write(&ann, &format!("PUT /v1/channels/{CHANNEL}/runners/bob"), Value::Null).await;
         write(&ann, "POST /v1/import", json!({"digest": "0a".repeat(32)})).await;
         let index = node.service.applied_index();
         let ticket = node.get(&format!("/v1/files/{file}/ticket"), &bob).await.json;
         let ticket = ticket["url"].as_str().unwrap().to_owned();
-        Self { node, ann, bob, cat, message, direct_message, file, avatar, ticket, index }
+        let export_ticket = write(&bob, "POST /v1/admin/export/ticket", json!({})).await;
+        let export_ticket = export_ticket["url"].as_str().unwrap().to_owned();
+        Self {
+            node,
+            ann,
+            bob,
+            cat,
+            message,
+            direct_message,
+            file,
+            avatar,
+            ticket,
+            export_ticket,
+            index,
+        }
     }
 
     async fn apply(&self, loss: Loss) {
@@ -311,6 +336,10 @@ impl Team {
             }
             Loss::DeletedByModerator => {
                 (ann, format!("POST /v1/messages/{message}/remove"), Value::Null)
+            }
+            Loss::DeletedDuringHold => {
+                write(ann, "PATCH /v1/admin/settings", json!({"legal_hold": true})).await;
+                (cat, format!("DELETE /v1/messages/{message}"), Value::Null)
             }
             Loss::Kicked => (ann, format!("DELETE {channel}/members/bob"), Value::Null),
             Loss::Left => (bob, format!("POST {channel}/leave"), Value::Null),
@@ -365,7 +394,11 @@ impl Team {
             let path = path.replace("{name}", CHANNEL).replace("{user}", "cat");
             let path = path.replace("{token}", &format!("1.{}", "A".repeat(43)));
             let path = path.replace("{id}", id) + query;
-            let path = if pattern.ends_with("/download") { self.ticket.clone() } else { path };
+            let path = match pattern {
+                "/v1/files/{id}/download" => self.ticket.clone(),
+                "/v1/export/download" => self.export_ticket.clone(),
+                _ => path,
+            };
             let parameters = document["paths"][pattern]["get"]["parameters"].as_array().unwrap();
             let takes_stale = parameters.iter().any(|it| it["name"] == "consistency");
             for mode in [Mode::Plain, Mode::Stale, Mode::MinIndex, Mode::AtIndex] {

@@ -18,6 +18,10 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/admin/cluster/settings", "dead_after_ms", "{}"),
     ("post /v1/admin/cluster/settings", "solo_after_ms", "{}"),
     ("post /v1/admin/cluster/settings", "min_copies", "{}"),
+    ("post /v1/admin/export", "from", "{}"),
+    ("post /v1/admin/export", "channels", "{}"),
+    ("post /v1/admin/export/ticket", "from", "{}"),
+    ("post /v1/admin/export/ticket", "channels", "{}"),
     ("patch /v1/admin/files", "file_bytes", "{}"),
     ("patch /v1/admin/files", "all_bytes", "{}"),
     ("patch /v1/admin/files", "retention", "{}"),
@@ -122,7 +126,10 @@ impl Probe {
             return vec![json!({"account": "1"}); count].into();
         } else if field == "steps" {
             return vec![json!({"type": "finish"}); count].into();
-        } else if field == "keywords" || (field == "users" && schema["uniqueItems"] != true) {
+        } else if field == "keywords"
+            || field == "from"
+            || (field == "users" && schema["uniqueItems"] != true)
+        {
             return vec!["ann"; count].into();
         }
         let mut items = Vec::new();

@@ -155,13 +155,16 @@ pub(super) enum ServerFrame {
         #[cfg_attr(test, schema(value_type = Seq))]
         last_seq: u64,
     },
-    /// The team's name or its URL for calls has changed. An empty name means that it has none.
+    /// The team's name, its URL for calls or its legal hold has changed. An empty name means that it has none.
     Team {
         cursor: String,
         name: String,
         /// The URL pattern for calls; absent if there is none.
         #[serde(skip_serializing_if = "String::is_empty")]
         call_url: String,
+        /// True while a legal hold keeps everything that is deleted, edited or expires; otherwise absent.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        legal_hold: bool,
     },
     /// A user joined or left a channel.
     Member { cursor: String, conversation: String, user: String, change: &'static str },
@@ -318,7 +321,9 @@ impl ServerFrame {
             ClientEvent::ReadAll => Self::ReadAll { cursor },
             ClientEvent::ImportEnded => Self::ImportEnded { cursor },
             ClientEvent::Thread(status) => Self::thread(cursor, status),
-            ClientEvent::Team { name, call_url } => Self::Team { cursor, name, call_url },
+            ClientEvent::Team { name, call_url, legal_hold } => {
+                Self::Team { cursor, name, call_url, legal_hold }
+            }
             ClientEvent::Member { conversation, user, change } => {
                 let change = match change {
                     Change::Joined => "joined",

@@ -20,7 +20,7 @@ const IN_FLIGHT_MAX: usize = 512;
 /// Text in flight, behind which other people's messages wait.
 const IN_FLIGHT_BYTES_MAX: usize = 256 << 10;
 
-/// Returns the time at which a reminder comes again, from its rule, its first time, and the time to search after.
+/// Returns the time at which an item comes again, from its rule, its first time, and the time to search after.
 pub type NextTime = fn(&Repeat, u64, u64) -> Option<u64>;
 
 /// The progress of a round. The runner adds the mentions to each [`Due`] that it proposes.
@@ -108,7 +108,8 @@ impl Poster {
         let text =
             self.texts.pop_front().flatten().filter(|_| due.to.is_some()).unwrap_or_default();
         let body = match self.repeat_due(&due, node) {
-            Some(repeat) => Body::System(SystemAction::Repeat(repeat)),
+            Some(repeat) if due.to.is_none() => Body::System(SystemAction::Repeat(repeat)),
+            Some(repeat) => Body::RepeatedDue(Box::new(Due { text, ..due }), repeat.next_us),
             None => Body::Due(Box::new(Due { text, ..due })),
         };
         self.in_flight += 1;
@@ -116,7 +117,7 @@ impl Poster {
         Some(Effect::Propose(body))
     }
 
-    /// Adds the next time, if the item is a reminder that repeats. The times that an outage has missed are skipped.
+    /// Adds the next time, if the item repeats. The times that an outage has missed are skipped.
     fn repeat_due(&self, due: &Due, node: &Node<'_>) -> Option<RepeatDue> {
         let &Due { account, id, revision, .. } = due;
         let (rule, first_us) = node.state.repeat_of(account, id)?;
@@ -132,5 +133,5 @@ impl Poster {
 }
 
 fn text_bytes(body: &Body) -> usize {
-    if let Body::Due(due) = body { due.text.len() } else { 0 }
+    body.due().map_or(0, |due| due.text.len())
 }

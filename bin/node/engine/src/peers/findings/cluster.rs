@@ -145,7 +145,11 @@ fn full_disks(view: &ClusterView) -> Option<NodeFinding> {
     let on_hosts = Vec::from_iter(view.nodes.iter().filter_map(|node| {
         Some(format!("{} on the host of node {}", format_size(node.bytes_to_free?), node.id))
     }));
-    let how = if on_hosts.is_empty() {
+    let how = if on_hosts.is_empty() && view.legal_hold {
+        "delete other files there, or enlarge the disk, until more than storage.reserve_bytes is left; deleting in \
+         the chat frees nothing during the legal hold"
+            .to_owned()
+    } else if on_hosts.is_empty() {
         "delete other files there, or channels or files in the chat, until more than storage.reserve_bytes is left; \
          a deleted channel keeps its space until an owner runs `chatctl admin undo ID --discard`"
             .to_owned()

@@ -154,8 +154,8 @@ fn operators_names_and_scripts_match_as_people_expect() {
 #[test]
 fn on_selects_one_day_and_me_is_the_caller() {
     let Query { filter, is_from_caller, .. } = parse("on:2026-01-31 from:me has:file").unwrap();
-    assert_eq!(filter.from_us, from_rfc3339("2026-01-31T00:00:00Z").unwrap());
-    assert_eq!(filter.until_us, from_rfc3339("2026-02-01T00:00:00Z").unwrap());
+    assert_eq!(filter.from_us, from_date_or_rfc3339("2026-01-31T00:00:00Z").unwrap());
+    assert_eq!(filter.until_us, from_date_or_rfc3339("2026-02-01T00:00:00Z").unwrap());
     assert!(is_from_caller && filter.has_file == Some(true) && filter.author.is_none());
     assert_eq!(parse("from:@me").unwrap().filter.author.as_deref(), Some("me"));
 }
@@ -168,8 +168,8 @@ fn filters_can_be_mixed_with_words() {
     assert_eq!(words, parse("lunch").unwrap().words);
     assert_eq!(filter.author.as_deref(), Some("ann"));
     assert_eq!(filter.to, Some(Target::channel("general")));
-    assert_eq!(filter.from_us, from_rfc3339("2026-01-31T00:00:00Z").unwrap());
-    assert_eq!(filter.until_us, from_rfc3339("2026-02-01T11:00:00Z").unwrap());
+    assert_eq!(filter.from_us, from_date_or_rfc3339("2026-01-31T00:00:00Z").unwrap());
+    assert_eq!(filter.until_us, from_date_or_rfc3339("2026-02-01T11:00:00Z").unwrap());
     let parameters = Filters { to: Some("@bob"), ..Filters::default() };
     assert_eq!(Query::parse("", parameters).unwrap().filter.to, Some(Target::user("bob")));
     // An unknown prefix is not a filter.

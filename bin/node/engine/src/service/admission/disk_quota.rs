@@ -109,7 +109,11 @@ impl Service {
         let may_use_reserve = command.may_use_reserve();
         if matches!(
             command.body(),
-            Body::System(_) | Body::Tick(_) | Body::FileTick(_) | Body::Due(_)
+            Body::System(_)
+                | Body::Tick(_)
+                | Body::FileTick(_)
+                | Body::Due(_)
+                | Body::RepeatedDue(..)
         ) {
             return if storage.is_full && !may_use_reserve {
                 Err(SubmitError::no_space(storage))

@@ -15,6 +15,7 @@
 
 mod archive;
 mod paths;
+mod request;
 mod slack;
 mod writer;
 
@@ -23,12 +24,13 @@ use std::{cell::Cell, io, rc::Rc};
 use bytes::Bytes;
 use chat::{
     AccountId, Action, Rejection, State,
-    export::{ExportFilter, ExportScope},
+    export::{ExportFilter, ExportQuery, ExportScope},
     import::ImportAction,
     permissions::Permission,
 };
 use tokio::sync::OwnedSemaphorePermit;
 
+pub use self::request::{ExportRequest, TeamExport};
 use crate::{
     history::StateError,
     service::{
@@ -123,20 +125,24 @@ impl ExportLimits {
 }
 
 impl RequestContext {
-    /// Starts an export of the public channels and the caller's own conversations, or with `private` of all
-    /// conversations. It includes every write acknowledged so far. Owners only.
+    /// Starts a [resolved](Self::resolve_export) export of the team. Owners only.
     ///
     /// # Errors
     /// The caller is not an owner, too many exports are running, or the audit log entry cannot be committed.
-    pub async fn export_team(&self, caller: Caller, private: bool) -> Result<Export, ServiceError> {
-        caller.require_session()?;
-        self.barrier().await?;
-        self.read_untracked(|state| state.check_permission(caller.account, Permission::Export))?;
-        let scope = if private { ExportScope::Everything } else { ExportScope::Team };
-        let export = self.admit_export(caller, scope)?;
+    pub async fn export_team(
+        &self,
+        caller: Caller,
+        export: TeamExport,
+    ) -> Result<Export, ServiceError> {
+        let (scope, TeamExport { private, query }) = (export.scope(), export);
+        let record = if query == ExportQuery::default() {
+            ImportAction::RecordExport { private }
+        } else {
+            ImportAction::RecordQueriedExport { private, query: query.clone() }
+        };
+        let export = self.admit_export(caller, scope, query)?;
         // Not the client's idempotency key: a repeated key would give a second export without a second entry.
-        let record = Action::Import(ImportAction::RecordExport { private });
-        self.execute(caller, self.service.request_id()?, record).await?;
+        self.execute(caller, self.service.request_id()?, Action::Import(record)).await?;
         Ok(export)
     }
 
@@ -145,15 +151,21 @@ impl RequestContext {
     /// # Errors
     /// Too many exports are running.
     pub fn export_personal(&self, caller: Caller) -> Result<Export, ServiceError> {
-        let export = self.admit_export(caller, ExportScope::Personal)?;
+        let export = self.admit_export(caller, ExportScope::Personal, ExportQuery::default())?;
         self.set_index(export.filter.upto);
         Ok(export)
     }
 
-    fn admit_export(&self, caller: Caller, scope: ExportScope) -> Result<Export, ServiceError> {
+    fn admit_export(
+        &self,
+        caller: Caller,
+        scope: ExportScope,
+        query: ExportQuery,
+    ) -> Result<Export, ServiceError> {
         let service = self.service.clone();
         let permits = service.shared.exports.admit(caller.account, scope)?;
-        let filter = ExportFilter { by: caller.account, scope, upto: service.applied_index() };
+        let filter =
+            ExportFilter { by: caller.account, scope, upto: service.applied_index(), query };
         Ok(Export { service, caller, filter, _permits: permits })
     }
 }

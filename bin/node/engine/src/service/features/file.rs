@@ -244,12 +244,10 @@ impl RequestContext {
         caller.require_session()?;
         self.barrier().await?;
         let limit = page_size(limit)?;
-        // Scanning millions of files takes too long for the state's lock and for this thread.
-        let state = self.read_state(State::clone);
-        let scan = move || Ok((state.file_usage(), state.largest_files(caller.account, limit)?));
-        tokio::task::spawn_blocking(scan)
-            .await
-            .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+        self.scan_copy(move |state| {
+            Ok((state.file_usage(), state.largest_files(caller.account, limit)?))
+        })
+        .await
     }
 
     /// Returns a node whose disk would be full before the files reach their limit.

@@ -1,17 +1,19 @@
 //! Scheduled messages and reminders. `machine::duties::scheduled` posts them.
 
 use chat::{
-    AccountId, Action, CommandResponse, RequestId, Target, limits,
+    AccountId, Action, CommandResponse, RequestId, Target, TeamAction, limits,
     messages::UNREADABLE_TEXT,
     normalize,
-    scheduled::{Repeat, ScheduleAction, Scheduled, ScheduledId},
+    scheduled::{Repeat, RepeatingView, ScheduleAction, Scheduled, ScheduledId},
 };
 
-use super::message::with_control_detail;
+use super::{channel::lookup_channel_name, message::with_control_detail};
 use crate::{
     clock::repeat::is_known_zone,
     service::{
-        Caller, RequestContext, Service, ServiceError, context::unexpected_result, error::Kind,
+        Caller, RequestContext, Service, ServiceError,
+        context::{page_size, unexpected_result},
+        error::Kind,
     },
 };
 
@@ -26,7 +28,7 @@ pub struct ScheduledView {
     pub to: Option<Target>,
     /// Its text.
     pub text: String,
-    /// Its rule, if it is a reminder that repeats.
+    /// Its rule, if it repeats.
     pub repeat: Option<Repeat>,
 }
 
@@ -81,6 +83,41 @@ impl RequestContext {
         Ok(views.collect())
     }
 
+    /// Lists the repeating messages that have posted in a channel, and returns the cursor of the next page.
+    ///
+    /// # Errors
+    /// The caller may not delete other people's messages there, or `limit` is too large.
+    pub async fn repeating_in(
+        &self,
+        caller: Caller,
+        channel: &str,
+        after: ScheduledId,
+        limit: Option<usize>,
+    ) -> Result<(Vec<RepeatingView>, Option<ScheduledId>), ServiceError> {
+        caller.require_session()?;
+        self.barrier().await?;
+        let (channel, limit) = (lookup_channel_name(channel)?, page_size(limit)?);
+        let items =
+            self.read_state(|state| state.repeating_in(caller.account, &channel, after, limit))?;
+        let next = items.last().map(|last| last.id).filter(|_| items.len() == limit);
+        Ok((items, next))
+    }
+
+    /// Stops one of those messages, and notifies its author.
+    ///
+    /// # Errors
+    /// The caller lacks the permission, or the message no longer repeats.
+    pub async fn stop_repeating(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        id: ScheduledId,
+    ) -> Result<(), ServiceError> {
+        let action = TeamAction::StopRepeating { channel: lookup_channel_name(channel)?, id };
+        self.execute_team_action(caller, request, action).await.map(drop)
+    }
+
     /// Creates, changes, sends or cancels an item. Returns its id, and the people that a message mentions but would not
     /// notify now.
     ///
@@ -96,6 +133,7 @@ impl RequestContext {
         if let ScheduleAction::Create { text, .. }
         | ScheduleAction::Update { text, .. }
         | ScheduleAction::CreateRepeating { text, .. }
+        | ScheduleAction::CreateRepeatingMessage { text, .. }
         | ScheduleAction::UpdateRepeating { text, .. } = &mut action
         {
             *text = normalize::text(text).into_owned();
@@ -106,6 +144,7 @@ impl RequestContext {
                 .await?;
         }
         if let ScheduleAction::CreateRepeating { repeat, .. }
+        | ScheduleAction::CreateRepeatingMessage { repeat, .. }
         | ScheduleAction::UpdateRepeating { repeat: Some(repeat), .. } = &action
             && !is_known_zone(&repeat.zone)
         {

@@ -43,6 +43,8 @@ pub struct Settings {
     pub call_url: String,
     /// Whether web clients may keep messages on their devices.
     pub device_snapshots: bool,
+    /// Whether a legal hold is on.
+    pub legal_hold: bool,
 }
 
 impl RequestContext {
@@ -59,6 +61,12 @@ impl RequestContext {
     #[must_use]
     pub fn call_pattern(&self) -> Option<String> {
         self.read_state(|state| Some(state.call_url().to_owned()).filter(|it| !it.is_empty()))
+    }
+
+    /// Whether a legal hold is on. Everybody may know.
+    #[must_use]
+    pub fn has_legal_hold(&self) -> bool {
+        self.read_state(chat::State::has_legal_hold)
     }
 
     /// Makes all of these changes or none, and returns the result. Each setting may be listed once, in any order.
@@ -127,6 +135,7 @@ impl RequestContext {
             link_previews: state.preview_scope(),
             call_url: state.call_url().to_owned(),
             device_snapshots: !state.settings().forbids_device_snapshots,
+            legal_hold: state.has_legal_hold(),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
@@ -174,5 +183,6 @@ const fn position(change: &SettingChange) -> u8 {
         SettingChange::Set(Setting::LinkPreviews(_)) => 12,
         SettingChange::CallUrl(_) => 13,
         SettingChange::Set(Setting::DeviceSnapshots(_)) => 14,
+        SettingChange::Set(Setting::LegalHold(_)) => 15,
     }
 }

@@ -16,6 +16,8 @@ pub struct PendingPage {
     pub undo_within_us: u64,
     /// The erasure deadline, which counts from the end of that period.
     pub erase_within_us: u64,
+    /// Whether a legal hold keeps deleted content.
+    pub legal_hold: bool,
 }
 
 impl RequestContext {
@@ -39,6 +41,7 @@ impl RequestContext {
                 items,
                 undo_within_us: state.undo_within_us(),
                 erase_within_us: state.erase_within_us(),
+                legal_hold: state.has_legal_hold(),
             })
         })
     }

@@ -45,6 +45,7 @@ impl Service {
         let recorded_id = self.inner.fold.state().highest_node_id();
         ClusterView {
             highest_node_id: view.nodes.iter().map(|node| node.id).chain([recorded_id]).max(),
+            legal_hold: self.inner.fold.state().has_legal_hold(),
             times_stand: self.inner.clock.frozen_timestamps(),
             expiry_delay_s: (overdue_s > 0).then_some(overdue_s),
             clock_difference_s: self.clock_difference_s(),

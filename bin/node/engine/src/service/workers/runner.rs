@@ -97,7 +97,7 @@ pub(super) async fn run<D: Sender>(mut duty: D, service: Service, mut stop: watc
 }
 
 fn propose(service: &Service, mut body: Body, is_record: bool) -> BoxFuture<'_, (Body, Proposed)> {
-    if let Body::Due(due) = &mut body {
+    if let Body::Due(due) | Body::RepeatedDue(due, _) = &mut body {
         (due.mentions, due.everyone) = service.mentions_in(due.account, &due.text);
     }
     Box::pin(async move {

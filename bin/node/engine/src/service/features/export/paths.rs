@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{ConversationId, FileView, import::ConversationKind};
-use slack_format::id::Id;
+use slack_format::{DELETED_DIRECTORY, id::Id};
 
 /// Maximum length of a file's name. It leaves room for a suffix within the usual limit of 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
@@ -18,16 +18,24 @@ pub(super) struct Directories {
     by_id: BTreeMap<ConversationId, (Id, String)>,
     /// The exported public and private channels, by their real names.
     channels: BTreeMap<String, ConversationId>,
+    /// The channels in their undo period.
+    deleted: BTreeSet<ConversationId>,
 }
 
 impl Directories {
     /// Assigns distinct directories. A channel gets underscores in its name if Windows reserves the name, or if it
     /// could be taken for a list or for the directory of a direct conversation.
-    pub(super) fn new(mut all: Vec<(ConversationId, ConversationKind, String)>) -> Self {
+    pub(super) fn new(
+        mut all: Vec<(ConversationId, ConversationKind, String)>,
+        deleted: BTreeSet<ConversationId>,
+    ) -> Self {
         let is_safe = |name: &str| file_name(name) == name && !name.ends_with(".json");
         // Names that need no change are assigned before the changed ones, which must avoid them.
-        all.sort_by_key(|(_, kind, name)| (*kind != ConversationKind::Direct, !is_safe(name)));
-        let (mut directories, mut taken) = (Self::default(), BTreeSet::new());
+        all.sort_by_key(|(id, kind, name)| {
+            (*kind != ConversationKind::Direct, deleted.contains(id), !is_safe(name))
+        });
+        let mut directories = Self { deleted, ..Self::default() };
+        let mut taken = BTreeSet::from([DELETED_DIRECTORY.to_owned()]);
         for (conversation, kind, name) in all {
             let id = Id::conversation(conversation, kind);
             let mut directory =
@@ -36,7 +44,9 @@ impl Directories {
                 directory.push('_');
             }
             directories.by_id.insert(conversation, (id, directory));
-            if matches!(kind, ConversationKind::Public | ConversationKind::Private) {
+            if matches!(kind, ConversationKind::Public | ConversationKind::Private)
+                && !directories.is_deleted(conversation)
+            {
                 directories.channels.insert(name, conversation);
             }
         }
@@ -52,6 +62,10 @@ impl Directories {
 
     pub(super) fn get(&self, conversation: ConversationId) -> Option<(Id, &str)> {
         self.by_id.get(&conversation).map(|(id, directory)| (*id, directory.as_str()))
+    }
+
+    pub(super) fn is_deleted(&self, conversation: ConversationId) -> bool {
+        self.deleted.contains(&conversation)
     }
 
     /// Looks up an exported channel by its real name.
@@ -134,7 +148,7 @@ mod tests {
         let channels = (1..).zip(names).map(|(id, name)| (id, ConversationKind::Public, name));
         let all = channels.chain([(9, ConversationKind::Direct, "")]);
         let all = all.map(|(id, kind, name)| (ConversationId(id), kind, name.to_owned()));
-        let directories = Directories::new(all.collect());
+        let directories = Directories::new(all.collect(), BTreeSet::new());
         let found: Vec<_> = directories.iter().map(|(.., directory)| directory).collect();
         assert_eq!(
             found,

@@ -135,6 +135,17 @@ pub(super) struct Message<'a> {
     reactions: Vec<Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     files: Vec<Value>,
+    /// For a version that a legal hold keeps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed: Option<Removed>,
+}
+
+#[derive(Serialize)]
+struct Removed {
+    /// `deleted` or `edited`.
+    action: &'static str,
+    user: Id,
+    ts: String,
 }
 
 #[derive(Serialize)]
@@ -200,6 +211,11 @@ pub(super) fn message<'a>(
         pinned_to: message.pinned.then_some([conversation]),
         reactions: message.reactions.iter().map(|(emoji, by)| reaction(emoji, by)).collect(),
         files: message.files.iter().map(|it| file(it, user, time_us)).collect(),
+        removed: message.removal.map(|it| Removed {
+            action: if it.is_deletion { "deleted" } else { "edited" },
+            user: Id::user(it.by),
+            ts: ts(it.time_us),
+        }),
         ..head
     }
 }

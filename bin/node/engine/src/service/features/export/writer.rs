@@ -1,4 +1,6 @@
 //! Writes the entries of an export: the lists of conversations, each conversation's days and files, then the users.
+//!
+//! Deleted content goes below [`DELETED_DIRECTORY`], where no importer looks for messages.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +14,10 @@ use chat::{
     messages::UNREADABLE_TEXT,
 };
 use jiff::civil::Date;
-use slack_format::id::{Id, ts};
+use slack_format::{
+    DELETED_DIRECTORY,
+    id::{Id, ts},
+};
 
 use super::{
     Export, ExportFailed, Snapshot,
@@ -50,6 +55,14 @@ struct Page {
     unreadable: Vec<u64>,
 }
 
+/// The part of a conversation that a directory holds.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Contents {
+    Messages,
+    /// The versions that a legal hold keeps.
+    Versions,
+}
+
 /// A daily file: its date in UTC, and its number among the files of that date.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Day {
@@ -67,7 +80,17 @@ pub(super) fn write<'a>(
         Writer { export, snapshot, archive, accounts, files: Vec::new(), unreadable: Vec::new() };
     let directories = writer.lists()?;
     for (conversation, id, directory) in directories.iter() {
-        writer.conversation(conversation, id, directory, &directories)?;
+        let mut write = |contents, directory: &str| {
+            writer.conversation((conversation, contents), id, directory, &directories)
+        };
+        if directories.is_deleted(conversation) {
+            write(Contents::Messages, &format!("{DELETED_DIRECTORY}/channels/{directory}"))?;
+        } else {
+            write(Contents::Messages, directory)?;
+        }
+        if export.filter.query.includes_deleted {
+            write(Contents::Versions, &format!("{DELETED_DIRECTORY}/versions/{directory}"))?;
+        }
     }
     writer.users()?;
     if !writer.unreadable.is_empty() {
@@ -97,14 +120,30 @@ impl Day {
 impl Writer<'_> {
     fn lists(&mut self) -> Result<Directories, ExportFailed> {
         let state = self.snapshot.get()?;
-        let all = || state.exported_conversations(self.export.filter);
-        let directories = Directories::new(all().map(|it| (it.id, it.kind, it.name)).collect());
-        for (path, kind) in slack::LISTS {
-            self.archive.begin_list(path, state.time_us())?;
-            for conversation in all().filter(|conversation| conversation.kind == kind) {
-                let Some((id, name)) = directories.get(conversation.id) else { continue };
-                self.archive.push(&slack::conversation(&conversation, id, name))?;
-                self.accounts.extend(conversation.members);
+        let all = || state.exported_conversations(&self.export.filter);
+        let mut deleted = BTreeSet::new();
+        let names = all().map(|it| {
+            deleted.extend(it.is_deleted.then_some(it.id));
+            (it.id, it.kind, it.name)
+        });
+        let names = names.collect();
+        let has_deleted = !deleted.is_empty();
+        let directories = Directories::new(names, deleted);
+        for is_deleted in [false].into_iter().chain(has_deleted.then_some(true)) {
+            for (list, kind) in slack::LISTS {
+                let path = if is_deleted {
+                    format!("{DELETED_DIRECTORY}/{list}")
+                } else {
+                    list.to_owned()
+                };
+                self.archive.begin_list(&path, state.time_us())?;
+                for conversation in
+                    all().filter(|it| (it.kind, it.is_deleted) == (kind, is_deleted))
+                {
+                    let Some((id, name)) = directories.get(conversation.id) else { continue };
+                    self.archive.push(&slack::conversation(&conversation, id, name))?;
+                    self.accounts.extend(conversation.members);
+                }
             }
         }
         Ok(directories)
@@ -112,16 +151,16 @@ impl Writer<'_> {
 
     fn conversation(
         &mut self,
-        conversation: ConversationId,
+        conversation: (ConversationId, Contents),
         id: Id,
         directory: &str,
         directories: &Directories,
     ) -> Result<(), ExportFailed> {
-        let (mut after, mut open) = (0, None);
+        let (mut after, mut open) = ((0, 0), None);
         loop {
             let page = self.page(conversation, after)?;
             let Some((last, _)) = page.messages.last() else { return self.attachments() };
-            after = last.meta.seq;
+            after = (last.meta.seq, last.meta.body.unwrap_or(0));
             for (message, body) in page.messages {
                 let time_us = message.meta.time_us;
                 let day = Day::next(open, slack::utc(time_us).date(), self.archive.list_bytes());
@@ -135,6 +174,7 @@ impl Writer<'_> {
                 }
                 self.archive.push(&slack::message(&message, body.as_ref(), id, directories))?;
                 self.accounts.insert(message.author);
+                self.accounts.extend(message.removal.map(|it| it.by));
                 self.accounts.extend(message.mentions.iter().map(|(account, _)| account));
                 self.accounts.extend(message.reactions.iter().flat_map(|(_, accounts)| accounts));
                 self.files.extend(message.files.into_iter().map(|file| (file, time_us)));
@@ -142,14 +182,27 @@ impl Writer<'_> {
         }
     }
 
-    /// Reads the next messages with their bodies. A body that was just erased is missing from the log, and then from
+    /// Reads the messages after this `seq` and body, with their bodies. A body that was just erased is missing from the log, and then from
     /// the next state too. A body that stays unreadable gets a placeholder.
     #[expect(clippy::disallowed_methods, reason = "an export runs on a blocking thread")]
-    fn page(&self, conversation: ConversationId, after: u64) -> Result<Page, ExportFailed> {
+    fn page(
+        &self,
+        (conversation, contents): (ConversationId, Contents),
+        after: (u64, u64),
+    ) -> Result<Page, ExportFailed> {
         loop {
             let state = self.snapshot.get()?;
-            let messages = state.exported_messages(self.export.filter, conversation, after);
-            let messages: Vec<_> = messages.take(PAGE_MESSAGES).collect();
+            let filter = &self.export.filter;
+            let messages: Vec<_> = match contents {
+                Contents::Messages => state
+                    .exported_messages(filter, conversation, after.0)
+                    .take(PAGE_MESSAGES)
+                    .collect(),
+                Contents::Versions => state
+                    .exported_versions(filter, conversation, after)
+                    .take(PAGE_MESSAGES)
+                    .collect(),
+            };
             let commands =
                 self.read(&Vec::from_iter(messages.iter().filter_map(|it| it.meta.body)))?;
             let mut unreadable = Vec::new();
@@ -177,7 +230,7 @@ impl Writer<'_> {
     }
 
     fn attachments(&mut self) -> Result<(), ExportFailed> {
-        let filter = self.export.filter;
+        let filter = &self.export.filter;
         for (file, time_us) in mem::take(&mut self.files) {
             self.file(&file, time_us, |state| {
                 Some(state.exported_file(filter, file.id)?.iter().collect())
@@ -186,11 +239,11 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Writes the users with their avatars. A personal export has only the users that it refers to, and only the
-    /// exporter's avatar.
+    /// Writes the users with their avatars. A personal or filtered export has only the users that it refers to, and
+    /// only the exporter's avatar.
     fn users(&mut self) -> Result<(), ExportFailed> {
-        let (state, filter) = (self.snapshot.get()?, self.export.filter);
-        let is_team = filter.scope != ExportScope::Personal;
+        let (state, filter) = (self.snapshot.get()?, &self.export.filter);
+        let is_team = filter.scope != ExportScope::Personal && !filter.query.is_narrow();
         let mut avatars = Vec::new();
         self.archive.begin_list("users.json", state.time_us())?;
         for account in

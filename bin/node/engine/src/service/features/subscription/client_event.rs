@@ -49,6 +49,8 @@ pub enum ClientEvent {
         name: String,
         /// The URL pattern for calls, which is empty if there is none.
         call_url: String,
+        /// Whether a legal hold is on.
+        legal_hold: bool,
     },
     /// A user joined or left a channel.
     Member {
@@ -178,6 +180,7 @@ pub(super) fn client_event(
         Event::TeamChanged { .. } => Some(ClientEvent::Team {
             name: state.team_name().unwrap_or_default().to_owned(),
             call_url: state.call_url().to_owned(),
+            legal_hold: state.has_legal_hold(),
         }),
         // It is delivered as membership events.
         Event::InviteAccepted { .. } => None,
