@@ -52,6 +52,7 @@
 //! - `wal_tools`: `node wal inspect`, `verify` and `repair`
 
 mod access_tokens;
+mod admin_requests;
 mod all_or_nothing;
 mod asset_headers;
 mod backup;

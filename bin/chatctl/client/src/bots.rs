@@ -21,6 +21,9 @@ pub struct Bot {
     /// Whether the manager has been demoted, suspended or deleted.
     #[serde(default)]
     pub unmanaged: bool,
+    /// The number of its incoming webhooks that cannot post, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_hooks: Option<u64>,
     /// Whether it is suspended.
     #[serde(default)]
     pub suspended: bool,

@@ -45,6 +45,9 @@ pub struct Channel {
     /// The retention period in seconds; `None` means forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<u64>,
+    /// Whether a legal hold keeps what is deleted, edited or expires.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub legal_hold: bool,
     /// The `seq` of the newest message.
     #[serde(default)]
     pub last_seq: u64,

@@ -73,6 +73,7 @@ mod lenient;
 mod link_previews;
 mod load;
 mod messages;
+mod offboarding;
 mod pagination;
 mod passwords;
 mod pins;
@@ -107,10 +108,10 @@ mod users;
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
-    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, hooks::*, import::*,
-    invites::*, ldap::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*,
-    pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*,
-    saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
-    slash_commands::*, socket_mode::*, sso::*, status::*, stream::*, threads::*, tokens::*,
-    undo::*, usage::*, user_groups::*, users::*,
+    error::*, events::*, export::*, file_quota::*, files::*, findings::*, group_dms::*, hooks::*,
+    import::*, invites::*, ldap::*, link_previews::*, load::*, messages::*, offboarding::*,
+    pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*, push::*,
+    reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*, secret::*,
+    sessions::*, settings::*, slash_commands::*, socket_mode::*, sso::*, status::*, stream::*,
+    threads::*, tokens::*, undo::*, usage::*, user_groups::*, users::*,
 };

@@ -5,7 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
-use crate::{Client, ClientError, Outgoing, Page, client::call::IdempotencyKey};
+use crate::{
+    Client, ClientError, Outgoing, Page, client::call::IdempotencyKey, pagination::page_query,
+};
 
 /// A scheduled message or a reminder.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -28,7 +30,7 @@ pub struct Scheduled {
     /// The id of the message that it replies to or reminds of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// The days on which a reminder repeats: `day`, `weekday` or `week`.
+    /// The days on which it repeats: `day`, `weekday` or `week`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<String>,
     /// The reason why it has failed.
@@ -51,6 +53,31 @@ pub struct ScheduledReceipt {
     pub not_notified: Vec<String>,
 }
 
+/// A repeating message, as its channel's moderators see it.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct RepeatingMessage {
+    /// Its id.
+    #[serde(with = "crate::decimal")]
+    pub id: u64,
+    /// The author.
+    pub user: String,
+    /// `day`, `weekday` or `week`.
+    pub every: String,
+    /// The time zone in which it repeats.
+    pub zone: String,
+    /// Its next time.
+    pub at: String,
+    /// The id of the latest message that it has posted.
+    #[serde(with = "crate::decimal")]
+    pub message: u64,
+}
+
+fn message_body(outgoing: &Outgoing, at: &str, thread_only: bool) -> Value {
+    let (to, message) = (outgoing.to.to_string(), outgoing.reply_to.map(|id| id.to_string()));
+    json!({"to": to, "text": outgoing.text, "at": at, "message": message, "thread_only": thread_only})
+}
+
 impl Client {
     /// Schedules a message. `after_request` does not apply.
     pub async fn schedule_message(
@@ -59,9 +86,43 @@ impl Client {
         at: &str,
         thread_only: bool,
     ) -> Result<ScheduledReceipt, ClientError> {
-        let (to, message) = (outgoing.to.to_string(), outgoing.reply_to.map(|id| id.to_string()));
-        let body = json!({"to": to, "text": outgoing.text, "at": at, "message": message, "thread_only": thread_only});
+        self.schedule(message_body(outgoing, at, thread_only), outgoing.request_id).await
+    }
+
+    /// Schedules a message that repeats, by the rules of [`remind_every`](Self::remind_every).
+    pub async fn schedule_every(
+        &self,
+        outgoing: &Outgoing,
+        at: &str,
+        thread_only: bool,
+        (every, zone): (&str, &str),
+    ) -> Result<ScheduledReceipt, ClientError> {
+        let mut body = message_body(outgoing, at, thread_only);
+        (body["every"], body["zone"]) = (every.into(), zone.into());
         self.schedule(body, outgoing.request_id).await
+    }
+
+    /// Lists the repeating messages that have posted in a channel that you moderate; `after` is an item's id.
+    pub async fn repeating_messages(
+        &self,
+        channel: &str,
+        after: Option<&str>,
+        limit: u64,
+    ) -> Result<Page<RepeatingMessage>, ClientError> {
+        self.get(vec!["channels", channel, "repeating"], page_query(None, after, Some(limit))).await
+    }
+
+    /// Stops one of those messages. Its author is notified.
+    pub async fn stop_repeating(&self, channel: &str, id: u64) -> Result<(), ClientError> {
+        let id = id.to_string();
+        self.write(
+            Method::DELETE,
+            vec!["channels", channel, "repeating", &id],
+            None,
+            IdempotencyKey::Fresh,
+        )
+        .await
+        .map(drop)
     }
 
     /// Sets a reminder, optionally of a message, and returns its id.

@@ -74,6 +74,9 @@ pub struct TeamSettings {
     pub call_url: String,
     /// Whether web clients may keep recent messages on their devices.
     pub device_snapshots: bool,
+    /// Whether a legal hold keeps everything that is deleted, edited or expires.
+    #[serde(default)]
+    pub legal_hold: bool,
 }
 
 impl Client {

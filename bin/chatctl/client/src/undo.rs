@@ -1,4 +1,4 @@
-//! Pending actions: deleted channels and shorter retentions during their undo period.
+//! Pending actions: deletions, shorter retentions and the end of a legal hold during their undo period.
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -15,13 +15,23 @@ pub struct PendingAction {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub id: u64,
-    /// `delete_channel`, `channel_retention`, `retention`, `file_retention` or `undo_within`.
+    /// `delete_channel`, `channel_retention`, `retention`, `file_retention`, `undo_within`, `delete_account` or
+    /// `end_legal_hold`.
     pub action: String,
     /// The user who requested it.
     pub by: String,
     /// The channel's name. Only its former members see that of a deleted private channel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<String>,
+    /// The account that it deletes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// Whether that account's messages are deleted too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub erase_messages: bool,
+    /// Whether a legal hold keeps what it deletes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub held: bool,
     /// The new retention or undo period in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<u64>,
@@ -51,6 +61,9 @@ pub struct PendingActions {
     pub undo_within: u64,
     /// The erasure deadline in seconds, which counts from the end of that period.
     pub erase_within: u64,
+    /// Whether a legal hold keeps deleted content.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub legal_hold: bool,
 }
 
 impl Client {

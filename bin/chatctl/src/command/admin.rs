@@ -6,7 +6,9 @@ mod email;
 mod file_quota;
 mod invites;
 mod ldap;
+mod legal_hold;
 mod lockout;
+mod offboarding;
 mod password_reset;
 mod second_factor;
 mod settings;
@@ -17,7 +19,7 @@ mod users;
 use clap::Subcommand;
 use serde_json::{Map, Value};
 
-use crate::{ClientError, app::App};
+use crate::{ClientError, app::App, args::Switch};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
@@ -41,6 +43,15 @@ pub(crate) enum AdminCommand {
         after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
     )]
     Suspend(users::SuspendArgs),
+    /// Suspend somebody who leaves, remove them from user groups, and transfer their bots
+    #[command(after_help = offboarding::OFFBOARD_HELP)]
+    Offboard(offboarding::OffboardArgs),
+    /// Delete a suspended account after the undo period (owners only)
+    #[command(after_help = offboarding::DELETE_HELP)]
+    Delete(offboarding::DeleteArgs),
+    /// Show the legal hold, which keeps everything that is deleted or edited, or turn it on or off (owners only)
+    #[command(after_help = legal_hold::HELP)]
+    LegalHold { switch: Option<Switch> },
     /// Create a single-use password reset link for a user (owners only), or mail one
     #[command(
         after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --mail\n  chatctl admin reset-password bob --revoke"
@@ -63,10 +74,10 @@ pub(crate) enum AdminCommand {
         after_help = "Example:\n  chatctl admin files\n  chatctl admin files --each 50MiB --all 20GiB\n  chatctl admin files --retention 90d"
     )]
     Files(file_quota::FilesArgs),
-    /// Show the number of accounts, channels and invites, and their limits
+    /// Show the quotas, the recent activity, and the space that files take
     #[command(after_help = "Example:\n  chatctl admin usage")]
     Usage,
-    /// List deleted channels and shorter retentions that can still be undone, or undo one
+    /// List the deletions and changes that can still be undone, or undo one
     #[command(after_help = undo::HELP)]
     Undo(undo::UndoArgs),
     /// Show the audit log, newest first
@@ -82,6 +93,9 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
         AdminCommand::Role(args) => users::role(app, args).await,
         AdminCommand::Rename(args) => users::rename(app, args).await,
         AdminCommand::Suspend(args) => users::suspend(app, args).await,
+        AdminCommand::Offboard(args) => offboarding::offboard(app, args).await,
+        AdminCommand::Delete(args) => offboarding::delete(app, args).await,
+        AdminCommand::LegalHold { switch } => legal_hold::run(app, switch).await,
         AdminCommand::ResetPassword(args) => password_reset::run(app, args).await,
         AdminCommand::ClaimLinks(args) => claim_links::run(app, args).await,
         AdminCommand::Email(args) => email::run(app, args).await,

@@ -135,7 +135,14 @@ pub(super) async fn run(app: &App, command: BotCommand) -> Result<(), ClientErro
         BotCommand::Delete { name: Name(name), yes } => delete(app, &name, yes).await,
         BotCommand::Transfer { name: Name(name), user: Name(user) } => {
             let bot = app.client()?.transfer_bot(&name, &user).await?;
-            app.output.done(&bot, &format!("{user} is the manager of {name}"))
+            app.output.done(&bot, &format!("{user} is the manager of {name}"))?;
+            if let Some(count) = bot.stopped_hooks {
+                app.output.note(&format!(
+                    "warning: incoming webhooks of {name} that cannot post: {count}; a bot is in a private channel only \
+                     with its manager, so a member must invite {user} and then {name}"
+                ));
+            }
+            Ok(())
         }
         BotCommand::Webhook(args) => webhook(app, args).await,
         BotCommand::Command(args) => slash_command(app, args).await,

@@ -85,6 +85,16 @@ pub(crate) enum ChannelCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// List the repeating messages that have posted in a channel, or stop one (moderators)
+    #[command(
+        after_help = "Example:\n  chatctl channel repeating ops\n  chatctl channel repeating ops --stop 4711"
+    )]
+    Repeating {
+        name: ChannelName,
+        /// Stop the one with this id, and notify its author
+        #[arg(long, value_name = "ID")]
+        stop: Option<u64>,
+    },
     /// Set a channel's message retention: a duration such as 30d, forever, or default
     #[command(
         after_help = "Example:\n  chatctl channel retention random 30d\n  chatctl channel retention random default"
@@ -145,6 +155,9 @@ pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), Client
         ChannelCommand::Moderator { name, user, undo } => {
             set_moderator(app, &name.0, &user.0, !undo).await
         }
+        ChannelCommand::Repeating { name, stop } => {
+            super::scheduled::in_channel(app, &name.0, stop).await
+        }
         ChannelCommand::Members { name } => members(app, &name.0).await,
     }
 }
@@ -179,7 +192,8 @@ fn text(channel: &Channel) -> String {
     };
     let archived = if channel.archived { " (archived)" } else { "" };
     let retention = channel.retention.map_or(String::new(), |retention| {
-        format!(" (retention {})", format_retention(Some(retention)))
+        let hold = if channel.legal_hold { ", paused by a legal hold" } else { "" };
+        format!(" (retention {}{hold})", format_retention(Some(retention)))
     });
     let is_announcement = channel.posting == "moderators";
     let posting = if is_announcement { " (announcements)" } else { "" };

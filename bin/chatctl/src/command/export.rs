@@ -16,7 +16,14 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 use zip::{ZipArchive, result::ZipResult};
 
-use crate::{ClientError, Download, Finding, app::App, output::format_size, sink::Sink};
+use super::search::parse_time;
+use crate::{
+    ClientError, Download, ExportOptions, Finding,
+    app::App,
+    args::{ChannelName, Name},
+    output::format_size,
+    sink::Sink,
+};
 
 /// Maximum download attempts, each on the next node.
 const ATTEMPTS_MAX: usize = 3;
@@ -28,6 +35,7 @@ pub(super) const HELP: &str = "\
 Example:
  chatctl export team.zip
  chatctl export everything.zip --include-private
+ chatctl export march.zip --from bob --after 2027-03-01 --before 2027-04-01 --include-private --include-deleted
 
 The zip is in Slack's export format, with the files. It holds the public channels and your own
 conversations. Every export is recorded in the audit log. To be able to restore the cluster, use
@@ -47,6 +55,21 @@ pub(crate) struct ExportArgs {
     /// Include other people's private channels, group DMs and direct messages
     #[arg(long)]
     include_private: bool,
+    /// Add what a legal hold keeps, and deleted channels in their undo period
+    #[arg(long)]
+    include_deleted: bool,
+    /// Only messages from this user; can be repeated
+    #[arg(long, value_name = "USER")]
+    from: Vec<Name>,
+    /// Only messages in this channel; can be repeated
+    #[arg(long, value_name = "NAME")]
+    channel: Vec<ChannelName>,
+    /// Only messages sent on or after this date or time
+    #[arg(long, value_name = "DATE", value_parser = parse_time)]
+    after: Option<String>,
+    /// Only messages sent before this date or time
+    #[arg(long, value_name = "DATE", value_parser = parse_time)]
+    before: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -67,18 +90,26 @@ struct Summary {
 }
 
 pub(super) async fn team(app: &App, args: ExportArgs) -> Result<(), ClientError> {
-    save(app, &args.destination, Some(args.include_private)).await
+    let options = ExportOptions {
+        private: args.include_private,
+        from: args.from.into_iter().map(|name| name.0).collect(),
+        channels: args.channel.into_iter().map(|name| name.0).collect(),
+        after: args.after,
+        before: args.before,
+        include_deleted: args.include_deleted,
+    };
+    save(app, &args.destination, Some(&options)).await
 }
 
 pub(super) async fn personal(app: &App, destination: Destination) -> Result<(), ClientError> {
     save(app, &destination, None).await
 }
 
-/// Saves a team export with or without `private` conversations, or for `None` a personal one.
+/// Saves a team export with these options, or for `None` a personal one.
 async fn save(
     app: &App,
     destination: &Destination,
-    private: Option<bool>,
+    options: Option<&ExportOptions>,
 ) -> Result<(), ClientError> {
     let path = destination.file.as_path();
     let client = app.client()?;
@@ -88,8 +119,8 @@ async fn save(
             format!("{} already exists: choose another name, or add --force", path.display());
         return Err(ClientError::usage(message));
     }
-    let open = async || match private {
-        Some(private) => client.export_team(private).await,
+    let open = async || match options {
+        Some(options) => client.export_selected(options).await,
         None => client.export_personal().await,
     };
     let Summary { entries, bytes, is_incomplete } =

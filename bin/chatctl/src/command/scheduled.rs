@@ -1,12 +1,12 @@
-//! `remind` and `scheduled`.
+//! `remind`, `scheduled` and `channel repeating`.
 
 use chat::Rejection;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
-    ClientError, Scheduled,
-    app::App,
+    ClientError, RepeatingMessage, Scheduled,
+    app::{App, Pagination},
     args::when::{self, When},
     output::visible_line,
 };
@@ -22,9 +22,55 @@ pub(crate) struct RemindArgs {
     /// Remind of the message with this id
     #[arg(long, value_name = "ID")]
     message: Option<u64>,
+    #[command(flatten)]
+    every: Every,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Every {
     /// Repeat it at the same local time. A weekday is Monday to Friday
-    #[arg(long, value_name = "DAYS", value_parser = ["day", "weekday", "week"])]
+    #[arg(long, value_name = "DAYS", value_parser = ["day", "weekday", "week"], requires = "when")]
     every: Option<String>,
+}
+
+/// The first time of an item, and for one that repeats its days and its time zone.
+pub(super) struct Schedule {
+    pub(super) at: String,
+    rule: Option<(String, String)>,
+}
+
+impl Every {
+    /// Returns nothing if there is no time.
+    pub(super) fn starting(self, when: When) -> Result<Option<Schedule>, ClientError> {
+        let Some(every) = self.every else {
+            return Ok(when.rfc3339().map(|at| Schedule { at, rule: None }));
+        };
+        let zone = when::zone();
+        let when = if every == "weekday" { when.on_a_weekday(&zone) } else { when };
+        let zone = zone.iana_name().ok_or_else(|| {
+            ClientError::usage_hint(
+                "your time zone has no name",
+                "set TZ to a name such as Europe/Berlin",
+            )
+        })?;
+        Ok(when.rfc3339().map(|at| Schedule { at, rule: Some((every, zone.to_owned())) }))
+    }
+}
+
+impl Schedule {
+    pub(super) fn rule(&self) -> Option<(&str, &str)> {
+        self.rule.as_ref().map(|(every, zone)| (every.as_str(), zone.as_str()))
+    }
+
+    pub(super) fn confirm(&self, app: &App, id: u64) -> Result<(), ClientError> {
+        let mut object = json!({"id": id.to_string(), "at": self.at});
+        let mut text = format!("id {id} scheduled for {}", app.output.time_with_offset(&self.at));
+        if let Some((every, zone)) = self.rule() {
+            (object["every"], object["zone"]) = (every.into(), zone.into());
+            text = format!("{text}, then every {every} in {zone}");
+        }
+        app.output.done(&object, &text)
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -50,26 +96,37 @@ pub(super) async fn remind(
     app: &App,
     RemindArgs { text, when, message, every }: RemindArgs,
 ) -> Result<(), ClientError> {
-    let (text, zone) = (text.unwrap_or_default(), when::zone());
-    let when = if every.as_deref() == Some("weekday") { when.on_a_weekday(&zone) } else { when };
-    let at = when.rfc3339().expect("the parser requires a time");
-    let Some(every) = every else {
-        return confirm(app, app.client()?.remind(&text, &at, message).await?, &at);
+    let (client, text) = (app.client()?, text.unwrap_or_default());
+    let schedule = every.starting(when)?.expect("the parser requires a time");
+    let id = match schedule.rule() {
+        Some(rule) => client.remind_every(&text, &schedule.at, message, rule).await?,
+        None => client.remind(&text, &schedule.at, message).await?,
     };
-    let zone = zone.iana_name().ok_or_else(|| {
-        ClientError::usage_hint(
-            "your time zone has no name",
-            "set TZ to a name such as Europe/Berlin",
-        )
-    })?;
-    let id = app.client()?.remind_every(&text, &at, message, (&every, zone)).await?;
-    app.output.done(
-        &json!({"id": id.to_string(), "at": at, "every": every, "zone": zone}),
-        &format!(
-            "id {id} scheduled for {}, then every {every} in {zone}",
-            app.output.time_with_offset(&at)
-        ),
-    )
+    schedule.confirm(app, id)
+}
+
+/// Lists the repeating messages in a channel, or stops one.
+pub(super) async fn in_channel(
+    app: &App,
+    channel: &str,
+    stop: Option<u64>,
+) -> Result<(), ClientError> {
+    let client = app.client()?;
+    if let Some(id) = stop {
+        client.stop_repeating(channel, id).await?;
+        return app
+            .output
+            .done(&json!({"id": id.to_string(), "stopped": true}), &format!("{id} stopped"));
+    }
+    let fetch =
+        async |after: Option<&str>, limit| client.repeating_messages(channel, after, limit).await;
+    let row = |RepeatingMessage { id, user, every, zone, at, message, .. }: &RepeatingMessage| {
+        let next = app.output.time_with_offset(at);
+        visible_line(&format!(
+            "{id} {user}: every {every} in {zone}, next at {next}, last as message {message}"
+        ))
+    };
+    app.list(Pagination { limit: u64::MAX, after: None }, fetch, row).await
 }
 
 pub(super) async fn run(app: &App, command: Option<ScheduledCommand>) -> Result<(), ClientError> {
@@ -93,7 +150,7 @@ pub(super) async fn run(app: &App, command: Option<ScheduledCommand>) -> Result<
                 })?;
             let at = when.rfc3339().unwrap_or(item.at);
             client.reschedule(id, &text.unwrap_or(item.text), &at).await?;
-            confirm(app, id, &at)
+            Schedule { at, rule: None }.confirm(app, id)
         }
         Some(ScheduledCommand::Send { id }) => {
             client.send_scheduled(id).await?;
@@ -106,13 +163,6 @@ pub(super) async fn run(app: &App, command: Option<ScheduledCommand>) -> Result<
                 .done(&json!({"id": id.to_string(), "canceled": true}), &format!("{id} canceled"))
         }
     }
-}
-
-pub(super) fn confirm(app: &App, id: u64, at: &str) -> Result<(), ClientError> {
-    app.output.done(
-        &json!({"id": id.to_string(), "at": at}),
-        &format!("id {id} scheduled for {}", app.output.time_with_offset(at)),
-    )
 }
 
 fn row(app: &App, item: &Scheduled) -> [String; 5] {

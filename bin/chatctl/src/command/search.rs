@@ -68,7 +68,7 @@ fn local_midnight(day: &str) -> Result<Option<Timestamp>, String> {
 }
 
 /// Parses a date like `2026-01-31` or a timestamp like `2026-01-31T12:00:00Z` into RFC 3339.
-fn parse_time(text: &str) -> Result<String, String> {
+pub(super) fn parse_time(text: &str) -> Result<String, String> {
     let time = local_midnight(text)?.or_else(|| text.parse().ok());
     time.map(|time| time.to_string()).ok_or_else(|| {
         format!("{text:?} is not a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z")

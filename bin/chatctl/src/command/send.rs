@@ -30,6 +30,7 @@ Examples:
  chatctl send '#general' 'the harbour' --file a.png --file plan.pdf
  chatctl send '#general' 'done' --reply-to 4711 --thread-only
  chatctl send '#general' 'good morning' --at 'tomorrow 9:00'
+ chatctl send '#ops' 'stand-up' --at 9:30 --every weekday
   tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
  chatctl send @bob 'again' --request-id 01946e4c-…     # retry after an unknown outcome
  chatctl send '#logs' --lines --request-id 01946e4c-… < app.log    # resume a stream
@@ -63,6 +64,8 @@ pub(crate) struct SendArgs {
     pub(crate) thread_only: bool,
     #[command(flatten)]
     when: When,
+    #[command(flatten)]
+    every: scheduled::Every,
 }
 
 pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
@@ -75,9 +78,9 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         None if !args.files.is_empty() => String::new(),
         None => from_stdin(app)?,
     };
-    let at = args.when.rfc3339();
+    let schedule = args.every.starting(args.when)?;
     let mut outgoing = Outgoing {
-        to: if at.is_some() {
+        to: if schedule.is_some() {
             args.to.existing_target(app).await?
         } else {
             args.to.target(app).await?
@@ -87,10 +90,14 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         after_request: None,
         request_id: args.request_id,
     };
-    if let Some(at) = at {
-        let receipt = client.schedule_message(&outgoing, &at, args.thread_only).await?;
+    if let Some(schedule) = schedule {
+        let (at, thread_only) = (&schedule.at, args.thread_only);
+        let receipt = match schedule.rule() {
+            Some(rule) => client.schedule_every(&outgoing, at, thread_only, rule).await?,
+            None => client.schedule_message(&outgoing, at, thread_only).await?,
+        };
         warn_not_notified(app, &receipt.not_notified);
-        return scheduled::confirm(app, receipt.id, &at);
+        return schedule.confirm(app, receipt.id);
     }
     let file_ids = if args.files.is_empty() {
         Vec::new()

@@ -157,6 +157,7 @@ fn assign_days(source: &mut Source, listed: &mut [Listed], skipped: &mut Skipped
         conversation.days =
             names.find_map(|it| directories.remove(it.as_str())).unwrap_or_default();
     }
+    directories.retain(|it, _| it.split('/').next() != Some(slack_format::DELETED_DIRECTORY));
     for (directory, days) in directories {
         let mut messages = 0;
         for path in days {

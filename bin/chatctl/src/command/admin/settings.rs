@@ -124,6 +124,10 @@ fn text(settings: &TeamSettings) -> String {
         ("erase-within", Some(format_seconds(erase_within))),
         ("retention", Some(format_retention(settings.retention))),
         ("undo-within", Some(format_period(settings.undo_within))),
+        (
+            "legal-hold",
+            settings.legal_hold.then(|| "on, so nothing expires or is erased".to_owned()),
+        ),
         ("name", Some(visible_line(&settings.name))),
         ("push", switch(settings.push)),
         ("push-text", switch(settings.push_text)),

@@ -72,12 +72,21 @@ fn describe(output: &Output, pending: &PendingAction) -> String {
         "undo_within" => {
             format!("the undo period becomes {}", format_period(pending.period.unwrap_or(0)))
         }
+        "delete_account" => {
+            let messages = if pending.erase_messages { " with its messages" } else { "" };
+            let user = visible_line(pending.user.as_deref().unwrap_or_default());
+            format!("the account {user} is deleted{messages}")
+        }
+        "end_legal_hold" => "the legal hold ends and what it has kept is deleted".to_owned(),
         other => format!("{} takes effect", visible_line(other)),
     };
     let erased = pending
         .erased_by
         .as_ref()
-        .map(|time| format!(", erased by {}", output.time_with_offset(time)));
+        .map(|time| format!(", erased by {}", output.time_with_offset(time)))
+        .or_else(|| {
+            pending.held.then(|| ", but nothing is erased before the legal hold ends".to_owned())
+        });
     let joins = if pending.undo_joins {
         "; that account is deleted, so an undo makes you its only member, and the audit log says so"
     } else {
@@ -104,9 +113,20 @@ async fn all_pending(app: &App) -> Option<PendingActions> {
     Some(all)
 }
 
-/// Says whether a channel's deletion can be undone, for the question before it.
+/// Returns the newest of the selected pending actions.
+pub(super) async fn pending_action(
+    app: &App,
+    select: impl Fn(&PendingAction) -> bool,
+) -> Option<PendingAction> {
+    all_pending(app).await?.page.items.into_iter().rfind(select)
+}
+
+/// Says whether a deletion can be undone, for the question before it.
 pub(in crate::command) async fn deletion_warning(app: &App) -> String {
     match all_pending(app).await {
+        Some(PendingActions { legal_hold: true, .. }) => {
+            "A legal hold is on, so nothing is erased before it ends.".to_owned()
+        }
         Some(PendingActions { undo_within: seconds @ 1.., .. }) => {
             format!("An owner can undo it within {}.", format_period(seconds))
         }
@@ -122,13 +142,17 @@ pub(in crate::command) fn how_to_undo(output: &Output, pending: &PendingAction) 
 
 /// Says when a change that has just succeeded takes effect, and when its content is gone.
 pub(in crate::command) async fn note_pending(app: &App, action: &str, channel: Option<&str>) {
-    let Some(PendingActions { page, erase_within, .. }) = all_pending(app).await else { return };
+    let Some(PendingActions { page, erase_within, legal_hold, .. }) = all_pending(app).await else {
+        return;
+    };
     let is_it = |it: &&PendingAction| it.action == action && it.channel.as_deref() == channel;
     if let Some(pending) = page.items.iter().rfind(is_it) {
         app.output.note(&format!("note: {}", how_to_undo(&app.output, pending)));
     } else if action != "undo_within" && !app.output.is_json() {
         let deadline = format_seconds(erase_within);
-        app.output
-            .note(&format!("note: what this deletes is erased from all disks within {deadline}"));
+        let start = if legal_hold { " after the legal hold ends" } else { "" };
+        app.output.note(&format!(
+            "note: what this deletes is erased from all disks within {deadline}{start}"
+        ));
     }
 }

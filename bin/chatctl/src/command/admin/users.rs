@@ -171,6 +171,9 @@ pub(crate) struct SuspendArgs {
 pub(super) async fn suspend(app: &App, args: SuspendArgs) -> Result<(), ClientError> {
     let SuspendArgs { user: Name(user), undo } = args;
     let client = app.client()?;
+    if !undo {
+        super::offboarding::warn_of_bots(app, &user).await?;
+    }
     let changed = client.change_user(&user, json!({"suspended": !undo})).await?;
     let text = if undo {
         format!("{user} can log in again")
