@@ -24,6 +24,8 @@ export class Team {
     this.given_name = undefined;
     /** The URL pattern for calls, or empty. */
     this.call_url = '';
+    /** Whether a legal hold is on. */
+    this.legal_hold = false;
     /** Counts the changes of the user's own account. */
     this.own_version = 0;
   }
@@ -99,6 +101,7 @@ export class Team {
       people.learn(me);
       this.given_name = me.team ?? this.given_name;
       this.call_url = me.call_url ?? '';
+      this.legal_hold = me.legal_hold === true;
       guests.learnRole(me);
       followOwnName(this.app, me);
       this.app.tell();

@@ -75,8 +75,16 @@ test("an unclear time is not guessed", () => {
 });
 
 test("a reminder for somebody else is refused", () => {
-  for (const typed of ["@bob send the report in 10m", "#ops deploy at 3pm", "＠bob tea in 1h", "bob to call in 1h"])
+  for (const typed of ["@bob send the report in 10m", "＠bob tea in 1h", "bob to call in 1h"])
     assert.throws(() => read(typed), { code: "remind_others" }, typed);
+});
+
+test("a reminder for a channel is a message to it", () => {
+  const at = new Date("2027-03-29T09:00");
+  assert.deepEqual(read("#Ops every Monday at 9:00 @here tea"), { to: "#ops", text: "@here tea", at, every: "week" });
+  assert.deepEqual(read("#ops: tea on Monday at 9:00"), { to: "#ops", text: "tea", at });
+  assert.deepEqual(read("#ops tea"), { to: "#ops", text: "tea", at: null });
+  assert.deepEqual(read("#4711 on Monday at 9:00"), { text: "#4711", at });
 });
 
 test("every combination of a day and a time of day is read exactly or asked about", () => {

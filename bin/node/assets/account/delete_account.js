@@ -2,13 +2,14 @@
 
 import { h } from '../dom.js';
 import { t } from '../words.js';
+import { refuseDuringHold } from '../admin/legal_hold.js';
 import { Reauthentication, askInDialog } from '../sign_in/reauthentication.js';
 
 /** @param {import('../app.js').App} app */
 export async function openDeleteAccount(app) {
   const { store } = app;
   const { unread } = await app.get('/v1/me').catch(() => ({ unread: 0 }));
-  if (store !== app.store) return;
+  if (store !== app.store || refuseDuringHold(app, t('account.delete.title'))) return;
   const erase = h('input', { type: 'checkbox', 'data-testid': 'delete-erase' });
   const reauthentication = new Reauthentication(app, 'delete', {
     testid: 'delete-password',

@@ -1,5 +1,6 @@
 // Adding people to a conversation and leaving it, with the questions that come first.
 
+import { withHoldNote } from '../admin/legal_hold.js';
 import { leavingDeletes } from './deletion.js';
 import { address } from '../histories.js';
 import { visible } from '../text.js';
@@ -59,5 +60,5 @@ export async function leaveChannel(app, label) {
 function leavingText(app, label) {
   if (!leavingDeletes(app, label)) return t('leave.text');
   // Guests cannot read the undo period.
-  return app.team.is_guest ? t('undo.leave') : consequences(app, t('leave.last'), t('undo.leave'));
+  return app.team.is_guest ? withHoldNote(app, t('undo.leave')) : consequences(app, t('leave.last'), t('undo.leave'));
 }

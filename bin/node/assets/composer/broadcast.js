@@ -18,14 +18,14 @@ export function mentionsAll(text) {
 
 /**
  * Asks if the text needs it. Otherwise it returns null, so that the caller can send at once.
- * @param {import('../view/composer.js').Composer} composer
+ * @param {{app: import('../app.js').App, label: string | null, on?: {place?: () => {thread_only?: boolean}}}} composer
  * @param {string} text
  * @returns {Promise<boolean> | null}
  */
 export function confirmBroadcast({ app, label, on }, text) {
   const n = (app.channels.get(label ?? '')?.members ?? 0) - 1;
   // In a thread-only reply, the mention notifies nobody.
-  if (n <= UNASKED_MAX || on.place?.().thread_only || !mentionsAll(text)) return null;
+  if (n <= UNASKED_MAX || on?.place?.().thread_only || !mentionsAll(text)) return null;
   const question = {
     title: t('broadcast.ask', { n }),
     text: t('broadcast.text', { name: visible(app.placeName(label ?? '')) }),

@@ -10,6 +10,7 @@ import { avatar } from '../view/avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm } from '../view/dialogs.js';
 import { button, field, input, openForm, select, showRows, showSecrets } from '../ui/forms.js';
+import { refuseDuringHold } from '../admin/legal_hold.js';
 import { problemLine, showProblem } from '../admin/problems.js';
 import { time } from '../view/invite.js';
 import { openTokenForm, showTokens } from './tokens.js';
@@ -217,6 +218,7 @@ export class BotPanel {
       text: t('bot.delete.text'),
       act: t('integrations.delete'),
     };
+    if (refuseDuringHold(this.app, question.title)) return;
     if (await confirm(question)) await this.request('DELETE', `/v1/bots/${name}`);
   }
 

@@ -1,5 +1,6 @@
 // The web client's strings in German.
 
+import { ADMIN } from './de/admin.js';
 import { ATTACHMENTS } from './de/attachments.js';
 import { CLUSTER } from './de/cluster.js';
 import { COMMON } from './de/common.js';
@@ -17,4 +18,4 @@ import { SIGN_IN } from './de/sign_in.js';
 import { TEAM } from './de/team.js';
 import { UNDO } from './de/undo.js';
 
-export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION, ...GUESTS };
+export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION, ...GUESTS, ...ADMIN };

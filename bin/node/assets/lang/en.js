@@ -1,5 +1,6 @@
 // The web client's strings in English.
 
+import { ADMIN } from './en/admin.js';
 import { ATTACHMENTS } from './en/attachments.js';
 import { CLUSTER } from './en/cluster.js';
 import { COMMON } from './en/common.js';
@@ -17,4 +18,4 @@ import { SIGN_IN } from './en/sign_in.js';
 import { TEAM } from './en/team.js';
 import { UNDO } from './en/undo.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION, ...GUESTS };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION, ...GUESTS, ...ADMIN };

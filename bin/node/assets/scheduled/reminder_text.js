@@ -18,7 +18,7 @@ import {
 import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, twoDigits } from '../time/local_time.js';
 
 /** @typedef {Record<string, string | undefined>} Parts */
-/** `at` is null if the user must be asked, and `suggestion` is then what was understood. @typedef {{text: string, at: Date | null, every?: string, suggestion?: Date}} Reminder */
+/** `at` is null if the user must be asked, and `suggestion` is then what was understood. `to` is the channel to post in. @typedef {{to?: string, text: string, at: Date | null, every?: string, suggestion?: Date}} Reminder */
 
 const DEFAULT_HOUR = 9;
 /** Without `am`, `pm` or a leading zero, an hour before this one is as likely to mean the afternoon. */
@@ -27,16 +27,23 @@ const EARLY_HOUR = 7;
 /**
  * @param {string} typed
  * @param {Date} now
- * @param {{me: string, isPerson: (name: string) => boolean}} people
+ * @param {{me: string, isPerson: (name: string) => boolean, isChannel?: (label: string) => boolean}} names
  * @returns {Reminder}
  */
-export function parseReminder(typed, now, { me, isPerson }) {
+export function parseReminder(typed, now, { me, isPerson, isChannel }) {
   const [, first = '', afterFirst = ''] = /^(\S*)\s*(.*)$/s.exec(typed) ?? [];
   const name = first.normalize('NFKC').toLowerCase();
+  const to = name.replace(/[,:]$/, '');
+  // `#4711` is more likely a ticket than a channel.
+  if (/^#\p{L}/u.test(to) || isChannel?.(to)) return { to, ...parseTime(afterFirst, now) };
   const isForMe = ['me', 'mich', '@me', me, `@${me}`].includes(name);
-  if (!isForMe && (/^[@#]\p{L}/u.test(name) || (isPerson(name) && /^to\s/i.test(afterFirst))))
+  if (!isForMe && (/^@\p{L}/u.test(name) || (isPerson(name) && /^to\s/i.test(afterFirst))))
     throw new ApiError(400, 'remind_others');
-  const whole = isForMe ? afterFirst : typed;
+  return parseTime(isForMe ? afterFirst : typed, now);
+}
+
+/** @param {string} whole @param {Date} now @returns {Reminder} */
+function parseTime(whole, now) {
   const { parts, rest, isClear } = takeParts(whole);
   const [text, unclear] = [rest, whole].map((it) => it.replace(/^to /i, ''));
   if (Object.keys(parts).length === 0) return { text: unclear, at: null };

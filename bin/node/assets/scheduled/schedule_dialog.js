@@ -2,7 +2,17 @@
 
 import { ApiError } from '../api.js';
 import { h } from '../dom.js';
-import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, zoneName } from '../time/local_time.js';
+import { hasLevel19 } from '../connection/levels.js';
+import { visible } from '../text.js';
+import {
+  MINUTE_MS,
+  daysLater,
+  fieldsOf,
+  firstOccurrence,
+  localTime,
+  nextOccurrence,
+  zoneName,
+} from '../time/local_time.js';
 import { parseReminder } from './reminder_text.js';
 import { parseInvocation } from '../commands/slash_commands.js';
 import { t } from '../words.js';
@@ -19,6 +29,12 @@ const PRESETS = {
   monday: (now) => daysLater(now, 7 - ((now.getDay() + 6) % 7)),
 };
 
+/** A stopped repeating message resumes on its usual day and time. @param {{at?: string, every?: string}} draft @param {Date} now */
+function keptTime({ at, every }, now) {
+  if (!at) return null;
+  return new Date(at) > now ? new Date(at) : every ? nextOccurrence(new Date(at), every, now) : null;
+}
+
 /**
  * @param {App} app
  * @param {import('./scheduled.js').Draft & {kind?: string, note?: string}} draft `note` says why the dialog asks
@@ -26,7 +42,7 @@ const PRESETS = {
  */
 export function openSchedule(app, draft) {
   const kind = draft.kind ?? (draft.to ? 'message' : 'reminder');
-  const kept = draft.at && Date.parse(draft.at) > app.clock.now() ? new Date(draft.at) : null;
+  const kept = keptTime(draft, new Date(app.clock.now()));
   const options = [...Object.keys(PRESETS), 'custom'].map((name) => [name, t(`scheduled.at.${name}`)]);
   const preset = select('preset', options, kept ? 'custom' : kind === 'message' ? 'tomorrow' : 'hour');
   const [day, time] = ['date', 'time'].map((type) => input(type, { type, oninput: () => (preset.value = 'custom') }));
@@ -46,7 +62,7 @@ export function openSchedule(app, draft) {
     ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]),
     draft.every,
   );
-  const mayRepeat = kind === 'reminder';
+  const mayRepeat = kind === 'reminder' || hasLevel19(app);
   const fields = [
     ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
     field(t('scheduled.when'), preset, zoneName()),
@@ -93,15 +109,22 @@ export async function sendLater(composer) {
   composer.runner.clearDraft(draft, text);
 }
 
-/** Runs `/remind`, and asks for the time unless the text has a clear one. @param {App} app @param {string} typed */
+/** Runs `/remind` for the user or a channel, and asks for the time unless the text has a clear one. @param {App} app @param {string} typed */
 export async function remind(app, typed) {
-  const people = { me: app.store.me?.name ?? '', isPerson: (/** @type {string} */ name) => app.people.known.has(name) };
-  const { text, at, every, suggestion } = parseReminder(typed, new Date(app.clock.now()), people);
-  if (at) return app.scheduled.save({ text, every }, at);
+  const { to, text, at, every, suggestion } = parseReminder(typed, new Date(app.clock.now()), {
+    me: app.store.me?.name ?? '',
+    isPerson: (name) => app.people.known.has(name),
+    isChannel: (label) => app.channels.has(label),
+  });
+  if (to && every && !hasLevel19(app)) throw new ApiError(400, 'upgrade_under_way');
+  if (to && (await confirmBroadcast({ app, label: to }, text)) === false) return false;
+  if (at) return app.scheduled.save({ to, text, every }, at);
+  const place = to ? `${t('scheduled.to', { name: visible(to) })}. ` : '';
   return openSchedule(app, {
+    to,
     text,
     every,
     at: suggestion?.toISOString(),
-    note: typed === '' ? undefined : t('scheduled.unclear'),
+    note: typed === '' ? undefined : place + t('scheduled.unclear'),
   });
 }

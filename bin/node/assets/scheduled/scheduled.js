@@ -60,6 +60,10 @@ export class Scheduled {
       (this.isLoading || this.items.some(({ at, ended }) => !ended && at <= message.time));
     const mayBeRenamed = type === 'renamed' && this.items.length > 0;
     if (type !== 'scheduled' && type !== 'resync' && !mayBePosted && !mayBeRenamed) return;
+    this.reload();
+  }
+
+  reload() {
     this.isStale = true;
     this.refresh();
   }
@@ -83,7 +87,7 @@ export class Scheduled {
     const body = {
       text: wellFormed(text),
       at: at.toISOString(),
-      every,
+      every: id || repeats ? every : undefined,
       ...(repeats && { zone: zoneName() }),
       ...(!id && { to, message, thread_only }),
     };
@@ -107,8 +111,10 @@ export class Scheduled {
   }
 
   /** @param {Item} item */
-  sendNow({ id }) {
-    return this.app.api.post(`/v1/scheduled/${id}/send`).catch((error) => this.app.toast(error));
+  async sendNow({ id, every }) {
+    await this.app.api.post(`/v1/scheduled/${id}/send`).catch((error) => this.app.toast(error));
+    // A repeating message stays in the list, and has resumed if it was stopped.
+    if (every) this.reload();
   }
 
   /** @param {Item} item */

@@ -46,7 +46,12 @@ export class ScheduledBar {
         'span',
         {},
         h('time', { datetime: item.at }, fullTime(item.at)),
-        h('bdi', { class: 'muted' }, visible(item.text.replace(/\s+/g, ' '))),
+        h(
+          'bdi',
+          { class: 'muted' },
+          item.every && `${t(`scheduled.repeats.${item.every}`)}: `,
+          visible(item.text.replace(/\s+/g, ' ')),
+        ),
       ),
       button('scheduled-edit', t('scheduled.edit'), () => openSchedule(app, item)),
       button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)),

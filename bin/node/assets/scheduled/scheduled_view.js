@@ -79,7 +79,7 @@ function card(app, item) {
       kind === 'reminder' ||
       (await confirm({
         title: t('scheduled.delete.ask'),
-        text: t('scheduled.delete.text'),
+        text: t(every ? 'repeating.delete' : 'scheduled.delete.text'),
         act: t('scheduled.delete'),
       }))
     )
@@ -99,7 +99,7 @@ function card(app, item) {
         [fullTime(at), every && t(`scheduled.repeats.${every}`)].filter(Boolean).join(' \u00b7 '),
       ),
     ),
-    problem && h('p', { class: 'error' }, problem),
+    problem && h('p', { class: 'error' }, problem, every && ` ${t('repeating.paused')}`),
     text && h('p', { class: 'scheduled-text', dir: 'auto' }, text.split('\n').map(visible).join('\n')),
     message &&
       (original && !original.deleted

@@ -52,6 +52,18 @@ export function firstOccurrence(at, every) {
   return days === 0 ? at : daysLater(at, days, fieldsOf(at)[1]);
 }
 
+/** The first time after `now` of a rule that was due at `at`. @param {Date} at @param {string} every @param {Date} now */
+export function nextOccurrence(at, every, now) {
+  const next = new Date(now.getFullYear(), now.getMonth(), now.getDate(), at.getHours(), at.getMinutes());
+  const isSkipped = () =>
+    every === 'week' ? next.getDay() !== at.getDay() : every === 'weekday' && next.getDay() % 6 === 0;
+  for (let days = 1; next <= now || isSkipped(); days += 1) {
+    next.setFullYear(now.getFullYear(), now.getMonth(), now.getDate() + days);
+    next.setHours(at.getHours(), at.getMinutes());
+  }
+  return next;
+}
+
 /** The name of the browser's time zone. */
 export function zoneName() {
   return Intl.DateTimeFormat().resolvedOptions().timeZone;

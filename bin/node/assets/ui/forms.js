@@ -86,14 +86,18 @@ export function searchField(testid, label, oninput) {
 /**
  * Opens a dialog with a form. An error leaves it open. `submit` may return secrets to show next, or a function
  * to call once the dialog has closed.
- * @param {{title: string, action: string}} labels
+ * @param {{title: string, action: string, isDangerous?: boolean}} labels
  * @param {HTMLElement[]} fields
  * @param {(values: Record<string, string>) => Promise<Secret[] | (() => void) | void>} submit
  * @returns {HTMLElement} the dialog
  */
-export function openForm({ title, action }, fields, submit) {
+export function openForm({ title, action, isDangerous }, fields, submit) {
   const error = h('p', { class: 'error', role: 'alert', 'data-testid': 'form-error' });
-  const submitButton = h('button', { type: 'submit', class: 'primary', 'data-testid': 'form-submit' }, action);
+  const submitButton = h(
+    'button',
+    { type: 'submit', class: isDangerous ? 'danger' : 'primary', 'data-testid': 'form-submit' },
+    action,
+  );
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     submitButton.disabled = true;
@@ -112,7 +116,8 @@ export function openForm({ title, action }, fields, submit) {
   };
   const form = h('form', { onsubmit }, ...fields, error, h('div', { class: 'dialog-foot' }, submitButton));
   const element = dialog('form-dialog', title, form);
-  form.elements[0].focus();
+  // A key that is still held must not confirm something dangerous.
+  if (!isDangerous || form.elements[0] !== submitButton) form.elements[0].focus();
   return element;
 }
 

@@ -38,6 +38,7 @@ export class PendingActions {
   receive({ type, channel }) {
     if (
       type === 'resync' ||
+      type === 'team' ||
       type === 'channel_deleted' ||
       (type === 'channel' && (channel.member || this.app.team.is_mine))
     )

@@ -14,6 +14,9 @@ import { button, field, input, openForm } from '../ui/forms.js';
  * @property {string} action
  * @property {string} by
  * @property {string} [channel]
+ * @property {string} [user]
+ * @property {boolean} [erase_messages]
+ * @property {boolean} [held] a legal hold keeps its content
  * @property {number} [period]
  * @property {string} until
  * @property {string} [erased_by]
@@ -34,14 +37,17 @@ function date(time) {
  * @param {App} app
  * @param {string} permanent the text for an action that takes effect at once
  * @param {string} delayed the text for one that waits for the undo period
+ * @param {{held?: string, erasure?: string}} [texts] `held` replaces both during a legal hold, and `erasure` is the key
+ *   of the sentence with the erasure deadline
  */
-export async function consequences(app, permanent, delayed) {
+export async function consequences(app, permanent, delayed, texts = {}) {
+  const { held = `${delayed} ${t('hold.kept')}`, erasure = 'undo.erased' } = texts;
   const periods = app.has_session && (await app.get('/v1/undo?limit=1').catch(() => null));
-  if (!periods) return permanent;
+  if (!periods) return app.team.legal_hold ? held : permanent;
   const until = Date.now() + periods.undo_within * 1_000;
-  const text =
-    periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })} ${t('undo.where')}` : permanent;
-  return `${text} ${t('undo.erased', { time: date(until + periods.erase_within * 1_000) })}`;
+  const undo = periods.undo_within > 0 && `${t('undo.until', { time: date(until) })} ${t('undo.where')}`;
+  if (periods.legal_hold) return undo ? `${held} ${undo}` : held;
+  return `${undo ? `${delayed} ${undo}` : permanent} ${t(erasure, { time: date(until + periods.erase_within * 1_000) })}`;
 }
 
 export class PendingList {
@@ -78,7 +84,7 @@ export class PendingList {
 
   /** @param {Pending} item */
   card(item) {
-    const { action, until, erased_by: erasedBy } = item;
+    const { action, until, held, erased_by: erasedBy } = item;
     const isDeletion = action === 'delete_channel';
     return h(
       'li',
@@ -87,9 +93,9 @@ export class PendingList {
       h(
         'p',
         { class: 'muted' },
-        t('undo.until', { time: date(until) }),
-        ' ',
-        !isDeletion && `${t('undo.effective')} `,
+        // A hold keeps an action listed after its undo period.
+        (!held || Date.parse(until) > this.app.clock.now()) && `${t('undo.until', { time: date(until) })} `,
+        held ? t('hold.pending') : !isDeletion && `${t('undo.effective')} `,
         erasedBy && t('undo.erased', { time: date(erasedBy) }),
       ),
       item.may_undo &&
@@ -105,11 +111,12 @@ export class PendingList {
 }
 
 /** @param {App} app @param {Pending} item */
-function describe(app, { action, by, channel, period, last_member_left: isAbandoned }) {
+function describe(app, { action, by, channel, user, period, erase_messages: erases, last_member_left: isAbandoned }) {
   const time = period === 0 ? t('undo.off') : kept(period);
-  return t(isAbandoned ? 'undo.action.leave' : `undo.action.${action}`, {
+  return t(isAbandoned ? 'undo.action.leave' : erases ? 'undo.action.erase_account' : `undo.action.${action}`, {
     by: visible(app.people.called(by)),
     channel: channel ? `#${visible(channel)}` : t('undo.private'),
+    user,
     time,
   });
 }
@@ -156,7 +163,8 @@ export class PendingNote {
   update(label) {
     const item = this.app.pending.find('channel_retention', label);
     show(this.element, item !== undefined);
-    say(this.text, item ? `${describe(this.app, item)}. ${t('undo.until', { time: date(item.until) })}` : '');
+    const held = item?.held ? ` ${t('hold.pending')}` : '';
+    say(this.text, item ? `${describe(this.app, item)}. ${t('undo.until', { time: date(item.until) })}${held}` : '');
     show(this.undo, item?.may_undo === true);
     this.undo.onclick = () => item && undoAction(this.app, item);
   }

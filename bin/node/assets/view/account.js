@@ -5,6 +5,7 @@ import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
+import { HoldNote } from '../admin/legal_hold.js';
 import { openDeleteAccount } from '../account/delete_account.js';
 import { confirm } from './dialogs.js';
 import { EmailSettings } from '../email/email_view.js';
@@ -84,11 +85,13 @@ export class AccountView {
   }
 
   danger() {
+    this.hold = new HoldNote(this.app, `${t('hold.kept')} ${t('hold.accounts')}`);
     return h(
       'div',
       { class: 'panel danger-zone' },
       h('h2', {}, t('account.delete')),
       h('p', { class: 'muted' }, t('account.delete.text')),
+      this.hold.element,
       h('button', { type: 'button', class: 'danger', 'data-testid': 'account-delete', onclick: () => openDeleteAccount(this.app) }, t('account.delete.open')),
     );
   }
@@ -130,6 +133,7 @@ export class AccountView {
     this.tokens.update();
     show(this.assistant, this.app.has_session && !this.app.team.is_guest);
     this.export.update();
+    this.hold.update();
     this.snapshot.update();
     show(this.hiding, this.app.has_session);
     this.offline.checked = this.app.kept.items.get('presence') === 'hidden';

@@ -10,6 +10,7 @@ import { openForward } from '../messages/message_preview.js';
 import { openProfile } from '../people/profile_card.js';
 import { openSchedule } from '../scheduled/schedule_dialog.js';
 import { toClipboard } from './written.js';
+import { withHoldNote } from '../admin/legal_hold.js';
 
 /**
  * @param {import('../app.js').App} app
@@ -61,14 +62,14 @@ export function cardActs(app, composer, openBox) {
   return { ...usual, quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite) };
 }
 
-/** @param {string} key */
-function ask(key) {
-  return { title: t(key), text: t(`${key}.text`), act: t(`${key}.act`) };
+/** @param {import('../app.js').App} app @param {string} key */
+function ask(app, key) {
+  return { title: t(key), text: withHoldNote(app, t(`${key}.text`)), act: t(`${key}.act`) };
 }
 
 /** @param {import('../app.js').App} app @param {{id: string}} message */
 async function removeHidden(app, { id }) {
-  if (await confirm(ask('delete.all'))) await app.team.removeForAll(id);
+  if (await confirm(ask(app, 'delete.all'))) await app.team.removeForAll(id);
 }
 
 /** @param {import('../app.js').App} app */
@@ -76,7 +77,7 @@ async function remove(app, message, is_mine) {
   const { team, channels } = app;
   // A channel's runner may delete for everyone what should not stand there: a password, say.
   const for_all = !is_mine && team.mayRun(channels.get(message.conversation));
-  const answer = for_all ? await choose(ask('delete.other'), t('delete.me.act')) : (await confirm(ask(is_mine ? 'delete.all' : 'delete.me'))) && 'other';
+  const answer = for_all ? await choose(ask(app, 'delete.other'), t('delete.me.act')) : (await confirm(ask(app, is_mine ? 'delete.all' : 'delete.me'))) && 'other';
   if (answer === 'act') await team.removeForAll(message.id);
   else if (answer === 'other') await app.remove(message.id);
 }

@@ -3,6 +3,7 @@
 import { h, reconcile, show } from '../dom.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
+import { detailedSentence, subjectId } from '../admin/audit_details.js';
 import { time } from './invite.js';
 
 export class AuditLog {
@@ -37,7 +38,7 @@ export class AuditLog {
   }
 
   draw() {
-    const make = (item) => h('li', { 'data-testid': 'audited', 'data-act': item.act }, h('span', {}, this.told(item)), h('small', { class: 'muted' }, time(item.time)));
+    const make = (item) => h('li', { 'data-testid': 'audited', 'data-act': item.act }, h('span', {}, this.told(item) + subjectId(item)), h('small', { class: 'muted' }, time(item.time)));
     reconcile(this.list, this.items, (item) => item.id, make, () => {});
     show(this.none, this.items.length === 0);
     show(this.more, Boolean(this.next));
@@ -62,6 +63,8 @@ export class AuditLog {
       until: item.until ? time(item.until) : '',
       what: item.action ? t(`undo.kind.${item.action}`) : '',
     };
+    const detailed = detailedSentence(item, values);
+    if (detailed) return detailed;
     if (item.act === 'invite' && item.role === 'guest') return t('audit.guest_invite', values);
     if (item.link_previews) return t('audit.link_previews', { ...values, scope: t(`previews.${item.link_previews}`) });
     if (item.act === 'suspend' && !item.by) return t('audit.guest_ended', values);
@@ -70,8 +73,6 @@ export class AuditLog {
     if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
     if (item.act === 'remove_second_factor' && !item.by) return t('audit.rescue_code', values);
-    if (item.act === 'usergroup' && !item.user) return t('audit.former_usergroup', values);
-    if (item.act === 'exported' && item.private) return t('audit.exported_private', values);
     if (item.retention_policy === 'default') return t('audit.channel_retention_default', values);
     if (item.act === 'channel' && (item.retention || item.retention_policy)) return t('audit.channel_retention', values);
     if (item.act === 'file_limits' && item.retention) return t('audit.file_retention', values);

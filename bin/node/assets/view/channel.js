@@ -15,6 +15,8 @@ import { addPeople } from '../channels/membership.js';
 import { TITLE_CHARS_MAX } from '../channels/new_channel.js';
 import { PersonPicker } from '../people/person_picker.js';
 import { presenceText } from '../people/presence_view.js';
+import { HoldNote } from '../admin/legal_hold.js';
+import { RepeatingList } from '../scheduled/channel_repeating.js';
 import { Tabs } from '../ui/tabs.js';
 import { consequences } from '../undo/undo.js';
 
@@ -53,17 +55,22 @@ class ChannelDialog {
     const invite = h('button', { type: 'submit', class: 'primary', 'data-testid': 'invite-submit' }, t('members.invite'));
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
     const members = [!app.team.is_guest && h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.filter, this.list, this.more];
+    const hold = new HoldNote(app, t('hold.retention'));
+    const repeating = this.may_run && !is_group && hasLevel19(app) && new RepeatingList(app, () => this.label);
     const settings = [
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
+      this.may_run && hold.element,
       this.may_run && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
       (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.privateButton(), this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
     ];
     const tabs = [{ name: 'members', text: t('talk.members'), content: members }, { name: 'settings', text: t('team.rules'), content: settings }];
-    this.element = dialog('members-dialog', visible(app.placeName(label)), this.error, ...(settings.some(Boolean) ? new Tabs(label, tabs).elements : members));
+    const panels = settings.some(Boolean) && new Tabs(label, repeating ? [...tabs, repeating.tab] : tabs, (name) => (panels.select(name), name === 'repeating' && repeating.load()));
+    this.element = dialog('members-dialog', visible(app.placeName(label)), this.error, ...(panels ? panels.elements : members));
     let version = app.members_version;
     const is_it = ([, one]) => this.id !== undefined && one.id === this.id;
     const unwatch = app.watch(() => {
+      hold.update();
       this.draw();
       if (version === app.members_version) return;
       // It may have another name by now.

@@ -17,6 +17,6 @@ export function times(now) {
 /** Asks before a retention period that may delete messages. @param {import('../app.js').App} app @param {string} time */
 export async function isMeant(app, time) {
   if (time === 'forever') return true;
-  const text = await consequences(app, t('keeping.text'), t('undo.retention'));
+  const text = await consequences(app, t('keeping.text'), t('undo.retention'), { held: t('hold.retention') });
   return confirm({ title: t('keeping.ask'), text, act: t('keeping.act') });
 }

@@ -4,6 +4,7 @@ import { h, say, set, show } from '../dom.js';
 import { messagePath } from '../route.js';
 import { size, visible } from '../text.js';
 import { t } from '../words.js';
+import { HoldNote } from '../admin/legal_hold.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
 
@@ -22,6 +23,7 @@ export class Room {
     this.used = h('small', { class: 'muted', 'data-testid': 'file-usage' });
     this.warning = h('p', { class: 'notice', 'data-testid': 'file-warning', hidden: true });
     this.space = h('p', { class: 'notice', 'data-testid': 'space-warning', hidden: true });
+    this.hold = new HoldNote(app, t('hold.files'));
     this.largest = h('ul', { class: 'largest' });
     this.error = h('p', { class: 'error', role: 'alert' });
     const line = (key, select) => h('label', { class: 'choice' }, h('span', {}, t(key)), select);
@@ -31,6 +33,7 @@ export class Room {
       h('p', {}, h('b', {}, t('room.title'))),
       this.used,
       this.warning,
+      this.hold.element,
       line('room.each', this.each),
       line('room.all', this.all),
       this.space,
@@ -71,7 +74,7 @@ export class Room {
     this.keeping.replaceChildren(...times(retention));
     for (const select of [this.each, this.all, this.keeping]) set(select, 'disabled', !['owner', 'admin'].includes(this.app.team.role ?? ''));
     say(this.used, t('room.used', { n: files, used: size(bytes), all: size(all_bytes) }));
-    say(this.warning, warning ? t('room.warning', { n: percent ?? Math.floor((100 * bytes) / all_bytes) }) : '');
+    say(this.warning, warning ? t(this.app.team.legal_hold ? 'hold.files_full' : 'room.warning', { n: percent ?? Math.floor((100 * bytes) / all_bytes) }) : '');
     show(this.warning, Boolean(warning));
     say(this.space, node_lacking_space ? t('room.space', { id: node_lacking_space, all: size(all_bytes) }) : '');
     show(this.space, Boolean(node_lacking_space));

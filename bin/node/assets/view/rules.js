@@ -5,6 +5,7 @@ import { maybe, t } from '../words.js';
 import { within } from './audit.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
+import { HoldSetting } from '../admin/legal_hold.js';
 import { LinkSettings } from '../admin/link_settings.js';
 import { Policies } from '../admin/policies.js';
 import { Room } from './room.js';
@@ -25,10 +26,13 @@ export class Rules {
     this.joining = h('fieldset', { class: 'panel ways' }, h('legend', {}, t('account.joining')), ...WAYS.map((way) => this.way(way)));
     this.erasing = h('select', { 'data-testid': 'erase-within', onchange: ({ target }) => this.put({ erase_within: Number(target.value) }) });
     this.keeping = h('select', { 'data-testid': 'retention', onchange: () => this.keep() });
+    this.erasing_note = h('small', { class: 'muted' });
+    this.keeping_note = h('small', { class: 'muted' });
     this.usage = h('ul', { class: 'usage', 'data-testid': 'usage' });
     this.notice = h('p', { class: 'notice', 'data-testid': 'rules-notice' });
     this.undo = new UndoSetting(app, (settings) => this.put(settings));
     this.room = new Room(app, () => this.undo.pending.load());
+    this.hold = new HoldSetting(app, () => this.undo.pending.load());
     this.links = new LinkSettings(app, (settings) => this.put(settings));
     this.policies = new Policies(app);
     this.error = h('p', { class: 'error', role: 'alert' });
@@ -40,8 +44,9 @@ export class Rules {
       this.notice,
       this.policies.element,
       this.links.element,
-      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), h('small', { class: 'muted' }, t('rules.erasing.text'))), this.erasing),
-      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.keeping')), h('small', { class: 'muted' }, t('rules.keeping.text'))), this.keeping),
+      this.hold.element,
+      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), this.erasing_note), this.erasing),
+      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.keeping')), this.keeping_note), this.keeping),
       this.undo.element,
       this.room.element,
       h('div', { class: 'panel choice' }, h('b', {}, t('rules.usage')), this.usage),
@@ -69,6 +74,11 @@ export class Rules {
 
   update() {
     this.policies.update();
+    this.hold.update();
+    this.room.hold.update();
+    this.undo.pending.draw(this.app.pending.items);
+    say(this.erasing_note, t(this.app.team.legal_hold ? 'hold.erasing' : 'rules.erasing.text'));
+    say(this.keeping_note, t(this.app.team.legal_hold ? 'hold.retention' : 'rules.keeping.text'));
   }
 
   load() {

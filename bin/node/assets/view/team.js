@@ -14,6 +14,9 @@ import { Integrations } from '../integrations/integrations.js';
 import { link, openInvite, time } from './invite.js';
 import { offerToLeaveHidden, problemLine, showProblem } from '../admin/problems.js';
 import { mayRename, openRename } from '../admin/rename_user.js';
+import { LeaverControls, confirmSuspension } from '../admin/offboarding.js';
+import { TeamExport } from '../admin/team_export.js';
+import { UsagePanel } from '../admin/usage.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from '../sign_in/two_factor.js';
 import { UserGroupsPanel } from '../people/user_groups_view.js';
@@ -28,7 +31,7 @@ export class TeamView {
     this.app = app;
     this.is_shown = false;
     this.tab = 'people';
-    this.parts = { people: new People(app), groups: new UserGroupsPanel(app), rules: new Rules(app), integrations: new Integrations(app), audit: new AuditLog(app) };
+    this.parts = { people: new People(app), groups: new UserGroupsPanel(app), rules: new Rules(app), integrations: new Integrations(app), usage: new UsagePanel(app), export: new TeamExport(app), audit: new AuditLog(app) };
     const tab = (name) => h('button', { type: 'button', role: 'tab', 'data-testid': `team-${name}`, onclick: () => this.turn(name) }, t(`team.${name}`));
     this.tabs = Object.keys(this.parts).map((name) => ({ name, element: tab(name) }));
     this.body = h(
@@ -68,6 +71,8 @@ export class TeamView {
     const { is_mine } = this.app.team;
     for (const part of [this.body, this.invite]) show(part, is_mine);
     show(this.none, !is_mine);
+    for (const { name, element } of this.tabs) show(element, this.parts[name].isOffered !== false);
+    if (this.parts[this.tab].isOffered === false) [this.tab, this.is_shown] = ['people', false];
     for (const { name, element } of this.tabs) set(element, 'aria-selected', String(name === this.tab));
     for (const [name, part] of Object.entries(this.parts)) show(part.element, name === this.tab);
     if (is_mine && !this.is_shown) {
@@ -138,12 +143,14 @@ class People {
 
   update() {
     if (this.version !== this.app.members_version) this.load();
-    if (this.has_email !== this.app.email.isAvailable || this.receives_links !== this.app.team.receivesResetLinks) this.draw();
+    if (this.has_email !== this.app.email.isAvailable || this.receives_links !== this.app.team.receivesResetLinks || this.pending !== this.app.pending.items || this.has_level !== hasLevel19(this.app)) this.draw();
   }
 
   draw() {
     this.has_email = this.app.email.isAvailable;
     this.receives_links = this.app.team.receivesResetLinks;
+    this.pending = this.app.pending.items;
+    this.has_level = hasLevel19(this.app);
     const shown = this.items.filter((one) => !one.deleted);
     reconcile(this.list, shown, (item) => item.name, (item) => this.make(item), (row, item) => this.fill(row, item));
     show(this.more, Boolean(this.next));
@@ -167,14 +174,15 @@ class People {
       claim: h('button', { type: 'button', 'data-testid': 'claim-link', onclick: () => openClaimLink(app, name) }, t('claim.link')),
       totp: h('button', { type: 'button', 'data-testid': 'remove-totp', title: t('totp.remove.label'), onclick: () => this.act(async () => removeTwoFactor(app, name)) }, t('totp.remove')),
       suspend: h('button', { type: 'button', 'data-testid': 'suspend' }),
+      leaver: new LeaverControls(app, name, () => this.load()),
     };
     parts.role.append(...ROLES.map((role) => h('option', { value: role }, t(`role.${role}`))));
     const row = h(
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.problem, parts.hidden, parts.address, parts.reveal, parts.rename),
-      h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.leaver.note, parts.problem, parts.hidden, parts.address, parts.reveal, parts.rename),
+      h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend, parts.leaver.offboard, parts.leaver.remove),
     );
     row.parts = parts;
     return row;
@@ -206,6 +214,7 @@ class People {
     show(parts.reset, may_help && has_sign_in && (team.receivesResetLinks || this.has_email));
     show(parts.totp, may_help && has_sign_in && item.second_factor === true);
     show(parts.suspend, may_help);
+    parts.leaver.update(item);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
     // A guest whose access has ended can return only with another end date.
     parts.suspend.onclick = () => (is_suspended && has_ended ? openGuestEnd(this.app, item, () => this.load(), true) : this.suspend(item.name, !is_suspended, item.bot));
@@ -236,7 +245,7 @@ class People {
   async suspend(name, suspended, isBot) {
     const invites = !isBot && hasLevel19(this.app) ? ` ${t('team.suspend.invites')}` : '';
     const ask = { title: t('team.suspend.ask', { name }), text: t(isBot ? 'bot.suspend.text' : 'team.suspend.text') + invites, act: t('team.suspend') };
-    if (!suspended || (await confirm(ask))) await this.act(() => this.app.team.change(name, { suspended }));
+    if (!suspended || (await confirmSuspension(this.app, { name, isBot }, ask, () => this.load()))) await this.act(() => this.app.team.change(name, { suspended }));
   }
 
   /** @param {string} name */

@@ -165,7 +165,7 @@ export const ERRORS = {
   'error.not_ready': 'Dieser Knoten startet noch.',
   'error.unavailable': 'Der Dienst ist vorübergehend nicht verfügbar. Versuche es gleich noch einmal.',
   'error.disk_full':
-    'Die Server haben keinen Speicherplatz mehr. Bis Inhalte gelöscht werden oder Platz frei wird, kann nichts Neues gespeichert werden.',
+    'Die Server haben keinen Speicherplatz mehr. Bis wieder Platz frei ist, kann nichts Neues gespeichert werden.',
   'error.disk_full.host':
     'Die Server haben keinen Speicherplatz mehr, und das Löschen von Inhalten hilft nicht. Auf Knoten {node} müssen {size} freigegeben werden.',
   'error.disk_quota':

@@ -125,7 +125,7 @@ export const MESSAGES = {
   'delete.all.text': 'Sie wird für alle in dieser Unterhaltung gelöscht.',
   'delete.all.act': 'Für alle löschen',
   'delete.other': 'Nachricht einer anderen Person löschen?',
-  'delete.other.text': 'Du kannst sie dauerhaft für alle oder nur für dich löschen.',
+  'delete.other.text': 'Du kannst sie für alle oder nur für dich löschen.',
   'delete.other.act': 'Für alle löschen',
   'delete.me': 'Diese Nachricht für dich löschen?',
   'delete.me.text': 'Du siehst sie nicht mehr. Die anderen sehen sie weiterhin.',

@@ -31,7 +31,7 @@ export const SCHEDULED = {
   'scheduled.delete': 'Löschen',
   'scheduled.delete.ask': 'Diese geplante Nachricht löschen?',
   'scheduled.delete.text': 'Sie wird nicht gesendet.',
-  'builtin.remind': 'Erinnerung erstellen: /remind in 10m Bob anrufen',
+  'builtin.remind': 'Erinnerung erstellen: /remind in 10m Bob anrufen oder /remind #ops jeden Montag um 9:00 Stand-up',
   'team.groups': 'Gruppen',
   'groups.title': 'Benutzergruppen',
   'groups.text': 'Wer eine Gruppe wie @oncall erwähnt, benachrichtigt ihre Mitglieder in der Unterhaltung.',
@@ -93,9 +93,9 @@ export const SCHEDULED = {
   'scheduled.now': 'Jetzt senden',
   'scheduled.all': 'Alle {count} geplanten Nachrichten anzeigen',
   'error.remind_others':
-    'Erinnerungen sind nur für dich selbst. Um andere zu erinnern, schreibe ihnen eine Nachricht und wähle „Später senden“.',
+    'Erinnerungen sind nur für dich selbst oder einen Kanal. Um eine Person zu erinnern, schreibe ihr eine Nachricht und wähle „Später senden“.',
   'error.zone_unknown':
-    'Der Server kennt deine Zeitzone nicht, daher kann sich die Erinnerung nicht wiederholen. Wende dich an den Betreiber des Servers.',
+    'Der Server kennt deine Zeitzone nicht, daher kann sich das nicht wiederholen. Wende dich an den Betreiber des Servers.',
   'error.quiet_hours_empty':
     'Wähle zwei verschiedene Uhrzeiten. Für einen ganzen Tag gibt es die Ruhezeit nach Wochentag.',
 };

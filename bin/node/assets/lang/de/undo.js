@@ -3,7 +3,7 @@
 export const UNDO = {
   'undo.title': 'Frist zum Rückgängigmachen',
   'undo.title.text':
-    'So lange lassen sich gelöschte Kanäle wiederherstellen. Eine kürzere Aufbewahrungsdauer oder Frist gilt erst danach.',
+    'So lange lassen sich gelöschte Kanäle und von Eigentümern gelöschte Konten wiederherstellen. Eine kürzere Aufbewahrungsdauer oder Frist gilt erst danach.',
   'undo.suggestion':
     'Ohne diese Frist kann ein Versehen den Verlauf eines Kanals in Sekunden vernichten. Wir empfehlen 7 Tage.',
   'undo.off': 'Aus',

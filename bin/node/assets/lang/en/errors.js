@@ -149,7 +149,7 @@ export const ERRORS = {
   'error.not_ready': 'This node is starting.',
   'error.unavailable': '{said}',
   'error.disk_full':
-    'The servers are out of disk space. Nothing new can be saved until an owner deletes content or frees space.',
+    'The servers are out of disk space. Nothing new can be saved until an owner or operator frees space.',
   'error.disk_full.host':
     'The servers are out of disk space, and deleting content will not help. An operator must free {size} on node {node}.',
   'error.disk_quota':

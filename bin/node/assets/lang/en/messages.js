@@ -125,7 +125,7 @@ export const MESSAGES = {
   'delete.all.text': 'It will be deleted for everyone in this conversation.',
   'delete.all.act': 'Delete for everyone',
   'delete.other': 'Delete another person’s message?',
-  'delete.other.text': 'You can delete it permanently for everyone, or only for yourself.',
+  'delete.other.text': 'You can delete it for everyone, or only for yourself.',
   'delete.other.act': 'Delete for everyone',
   'delete.me': 'Delete this message for yourself?',
   'delete.me.text': 'You will no longer see it. Others still will.',

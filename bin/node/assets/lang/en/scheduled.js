@@ -31,7 +31,7 @@ export const SCHEDULED = {
   'scheduled.delete': 'Delete',
   'scheduled.delete.ask': 'Delete this scheduled message?',
   'scheduled.delete.text': 'It will not be sent.',
-  'builtin.remind': 'Set a reminder: /remind on Friday at 3pm call Bob',
+  'builtin.remind': 'Set a reminder: /remind on Friday at 3pm call Bob, or /remind #ops every Monday at 9:00 stand-up',
   'team.groups': 'Groups',
   'groups.title': 'User groups',
   'groups.text': 'Mentioning a group, such as @oncall, notifies its members who are in the conversation.',
@@ -93,8 +93,8 @@ export const SCHEDULED = {
   'scheduled.now': 'Send now',
   'scheduled.all': 'See all {count} scheduled messages',
   'error.remind_others':
-    'Reminders are only for yourself. To remind others, write them a message and choose Send later.',
+    'Reminders are only for yourself or a channel. To remind a person, write them a message and choose Send later.',
   'error.zone_unknown':
-    'The server does not know your time zone, so the reminder cannot repeat. Contact the server’s operator.',
+    'The server does not know your time zone, so this cannot repeat. Contact the server’s operator.',
   'error.quiet_hours_empty': 'Choose two different times. A whole day can be made quiet under “Quiet hours by day”.',
 };

@@ -3,7 +3,7 @@
 export const UNDO = {
   'undo.title': 'Undo period',
   'undo.title.text':
-    'Deleted channels can be restored for this long. A shorter retention or undo period takes effect after it.',
+    'Deleted channels, and accounts that an owner deletes, can be restored for this long. A shorter retention or undo period takes effect after it.',
   'undo.suggestion':
     'Without an undo period, one mistake can destroy a channel’s history in seconds. We recommend 7 days.',
   'undo.off': 'Off',
@@ -37,7 +37,7 @@ export const UNDO = {
   'undo.kind.undo_within': 'a shorter undo period',
   'audit.undo_within': '{by} set the undo period: {time}',
   'audit.undo': '{by} undid {what}',
-  'audit.discard': '{by} let {what} take effect early',
+  'audit.discard': '{by} skipped the undo period for {what}',
   'error.undo_within_invalid': '{said}',
   'error.no_such_pending_action': 'This has already taken effect or been undone.',
   'error.too_many_deleted_channels': 'Too many deleted channels can still be restored. Archive this one for now.',
