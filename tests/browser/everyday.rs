@@ -132,3 +132,9 @@ async fn links_get_previews_and_people_have_calls_and_profiles() {
 async fn a_call_rings_on_every_device_until_one_answers() {
     run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "ringing", Value::Null).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_answers_the_requests_that_reach_an_admin() {
+    let settings = json!({"secondsMax": 400});
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "admin_requests", settings).await;
+}
