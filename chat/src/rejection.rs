@@ -3,6 +3,34 @@
 //! Codes never change once released. A rejection holds no client-supplied text, so remembering one for a retry
 //! costs only a few bytes.
 
+/// Defines the enum from the rows of `table`.
+macro_rules! rejections {
+    ($($variant:ident: $kind:ident, $code:literal, $message:expr, $hint:literal;)*) => {
+        /// The reason that a command or query was rejected.
+        #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+        pub enum Rejection {
+            $(#[doc = concat!("The error code `", $code, "`.")] $variant,)*
+        }
+
+        impl Rejection {
+            /// Class, code and hint.
+            pub(super) const fn row(self) -> (Kind, &'static str, &'static str) {
+                match self {
+                    $(Self::$variant => (Kind::$kind, $code, $hint),)*
+                }
+            }
+
+            /// A description of the problem, including any limit, as a sentence without a final period.
+            #[must_use]
+            pub fn message(self) -> String {
+                match self {
+                    $(Self::$variant => $message.into(),)*
+                }
+            }
+        }
+    };
+}
+
 mod table;
 
 use core::fmt;

@@ -79,7 +79,10 @@ async fn a_hold_keeps_every_version_through_a_failover_and_a_restore_and_then_er
         let all = export_of_bob(&cli, &zip, &["--include-deleted"]);
         assert_eq!(BOBS.map(|text| all.contains(text)), [true; 5]);
         assert!(all.contains("__deleted/versions/general/") && !all.contains("owner's words"));
-        let plan = cli.expect(0, &["import", "slack", zip.to_str().unwrap(), "--dry-run"]);
+        let map = zip.with_extension("toml");
+        let paths = [&zip, &map].map(|path| path.to_str().unwrap());
+        let plan = cli.expect(0, &["import", "slack", paths[0], "--dry-run", "--map", paths[1]]);
+        std::fs::remove_file(map).unwrap();
         assert!(!plan.contains("__deleted"), "{plan}");
         let current = export_of_bob(&cli, &zip, &[]);
         assert_eq!(BOBS.map(|text| current.contains(text)), [false, true, false, true, false]);

@@ -21,33 +21,6 @@ use crate::{
     user_groups::{USER_GROUP_MEMBERS_MAX, USER_GROUPS_MAX},
 };
 
-macro_rules! rejections {
-    ($($variant:ident: $kind:ident, $code:literal, $message:expr, $hint:literal;)*) => {
-        /// The reason that a command or query was rejected.
-        #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-        pub enum Rejection {
-            $(#[doc = concat!("The error code `", $code, "`.")] $variant,)*
-        }
-
-        impl Rejection {
-            /// Class, code and hint.
-            pub(super) const fn row(self) -> (Kind, &'static str, &'static str) {
-                match self {
-                    $(Self::$variant => (Kind::$kind, $code, $hint),)*
-                }
-            }
-
-            /// A description of the problem, including any limit, as a sentence without a final period.
-            #[must_use]
-            pub fn message(self) -> String {
-                match self {
-                    $(Self::$variant => $message.into(),)*
-                }
-            }
-        }
-    };
-}
-
 fn at_most(count: usize, what: &str) -> String {
     format!("the limit of {count} {what} has been reached")
 }

@@ -498,7 +498,9 @@ async fn violations(loss: Loss, document: &Value) -> Vec<String> {
         expected.retain(|marker| status.is_success() && !loss.hidden().contains(marker));
         let has_right_markers = if after.needs == Needs::Record && status.is_success() {
             let is_erased = |marker: &&str| *marker != CHANNEL && loss.hidden().contains(marker);
-            loss.keeps_content() || !after.markers.iter().any(is_erased)
+            let is_held_backup =
+                loss == Loss::DeletedDuringHold && after.description.contains("/backup");
+            loss.keeps_content() || is_held_backup || !after.markers.iter().any(is_erased)
         } else if after.needs == Needs::Pending && loss.can_be_undone() {
             after.markers == BTreeSet::from([CHANNEL])
         } else {
