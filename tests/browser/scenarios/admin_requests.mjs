@@ -14,7 +14,9 @@ const ZIP_DIRECTORY_ENTRY = "PK\x01\x02";
 export async function play(stage) {
   const { ann, ben, cleo } = await stage.trio("ops");
   const owner = await stage.account("ann").login();
-  stage.mayBeRefused(400, 404);
+  stage.mayBeRefused(404, 422);
+  // Once the team has content, a shorter period would itself have to wait.
+  await owner.must("PATCH", "/v1/admin/settings", { undo_within: 0 });
   await repeats(stage, ann, ben);
   const hook = await equipsLeaver(owner, cleo);
   await startsHold(ann, ben, cleo);
@@ -23,6 +25,7 @@ export async function play(stage) {
   await offboards(ann, owner, hook);
   await endsHold(ann, ben, owner);
   await deletesLeaver(ann, owner);
+  await keepsSecondHold(ann);
   await readsAuditLog(ann, owner);
   await worksInGerman(stage);
 }
@@ -51,7 +54,7 @@ async function repeats(stage, ann, ben) {
   await ben.page.locator('[name="every"]').selectOption("weekday");
   await inspect(ben, "repeat-send-later");
   await ben.at("form-submit").click();
-  await shows(ben.at("scheduled-here"), "Repeats Monday to Friday: check the backups");
+  await shows(ben.at("scheduled-here"), "check the backups · Repeats Monday to Friday");
   await inspect(ben, "repeat-bar");
 
   // The dialog has whole minutes only, so the API brings the first occurrence forward.
@@ -91,6 +94,8 @@ async function equipsLeaver(owner, cleo) {
   await cleo.must("POST", "/v1/admin/invites", {});
   const at = new Date(Date.now() + 86_400_000);
   await cleo.must("POST", "/v1/scheduled", { to: "#ops", text: "rotate", at, every: "day", zone: "UTC" });
+  await cleo.must("POST", "/v1/channels", { name: "vault", private: true });
+  await cleo.must("POST", "/v1/hooks", { channel: "vault", label: "secrets", bot: "deployer" });
   return cleo.must("POST", "/v1/hooks", { channel: "ops", label: "alerts", bot: "deployer" });
 }
 
@@ -104,12 +109,6 @@ async function startsHold(ann, ben, cleo) {
   await shows(ann.at("hold-state"), "A legal hold is on");
   await ann.at("legal-hold").evaluate((panel) => panel.scrollIntoView());
   await inspect(ann, "hold-settings");
-  await ann.at("retention").selectOption("2592000");
-  await promisesNoErasure(ann, "hold-retention");
-  await ann.confirm();
-  await shows(ann.at("pending-action"), "Nothing is erased until the legal hold ends");
-  await ann.at("undo").click();
-  await ann.at("pending-action").waitFor({ state: "detached" });
 
   await ann.open("#ops");
   await ann.at("members").click();
@@ -129,6 +128,7 @@ async function startsHold(ann, ben, cleo) {
   await ben.page.reload();
   await ben.openSettings("advanced");
   await shows(ben.at("hold-note"), "no account can be deleted");
+  await ben.at("account-delete").scrollIntoViewIfNeeded();
   await inspect(ben, "hold-account");
   await ben.at("account-delete").click();
   await shows(ben.at("info-dialog"), "A legal hold is on");
@@ -214,10 +214,10 @@ async function offboards(ann, owner, hook) {
   await inspect(ann, "offboard-warning");
   await ann.at("confirm-other").click();
   const plan = ann.at("form-dialog");
-  await shows(plan, "removed from @oncall", "Their invite stops", "repeating message in #ops", "@ann becomes");
+  await shows(plan, "removed from @oncall", "Their invite stops", "daily message in #ops", "@ann becomes");
   await shows(plan, "1 incoming webhook keeps posting", "API token “ci”", "slash command /deploy ", /^chatctl /);
   await plan.locator('[name="to"]').selectOption("ben");
-  await shows(plan, "@ben becomes its manager");
+  await shows(plan, "@ben becomes its manager", "It leaves 1 private channel", "1 incoming webhook in a private");
   await inspect(ann, "offboard-plan");
   await ann.at("form-submit").click();
   await rowOf(ann, "cleo").getByText("Unsuspend").waitFor();
@@ -226,6 +226,9 @@ async function offboards(ann, owner, hook) {
   await rowOf(ann, "cleo").getByTestId("delete-user").click();
   await shows(ann.at("info-dialog"), "A legal hold is on");
   await ann.at("info-done").click();
+  await ann.at("team-integrations").click();
+  await shows(ann.at("stopped-hooks"), "1 of its incoming webhooks cannot post");
+  await inspect(ann, "stopped-hooks");
   await ann.open("#ops");
   await ann.sees("deployed");
 }
@@ -240,18 +243,6 @@ async function endsHold(ann, ben, owner) {
   await ben.at("hold-state").waitFor();
   for (const control of ["hold-switch", "team-export"]) assert.ok(await ben.at(control).isHidden(), "only for owners");
   await openTeam(ann, "rules");
-  await ann.at("hold-switch").click();
-  await shows(ann.at("confirm-dialog"), "The hold stays on until");
-  await inspect(ann, "hold-end");
-  await ann.confirm();
-  await shows(ann.at("hold-state"), "It ends on");
-  await shows(ann.at("pending-action"), "ann is ending the legal hold");
-  await ann.at("legal-hold").evaluate((panel) => panel.scrollIntoView());
-  await inspect(ann, "hold-ending");
-  await ann.at("hold-switch").getByText("Keep the hold").click();
-  await ann.at("pending-action").waitFor({ state: "detached" });
-
-  await owner.must("PATCH", "/v1/admin/settings", { undo_within: 0 });
   await ann.at("hold-switch").getByText("End legal hold").click();
   await shows(ann.at("confirm-dialog"), "This cannot be undone");
   await ann.confirm();
@@ -274,6 +265,29 @@ async function deletesLeaver(ann, owner) {
   await inspect(ann, "delete-user-activity");
   await ann.at("undo").click();
   await eventually("nothing is pending", async () => (await owner.must("GET", "/v1/undo")).items.length === 0);
+}
+
+async function keepsSecondHold(ann) {
+  await openTeam(ann, "rules");
+  await ann.at("hold-switch").click();
+  await ann.confirm();
+  await ann.at("hold-state").waitFor();
+  await ann.at("retention").selectOption("2592000");
+  await promisesNoErasure(ann, "hold-retention");
+  await ann.confirm();
+  await shows(ann.at("pending-action"), "Nothing is erased until the legal hold ends");
+  await ann.at("undo").click();
+  await ann.at("pending-action").waitFor({ state: "detached" });
+  await ann.at("hold-switch").click();
+  await shows(ann.at("confirm-dialog"), "The hold stays on until");
+  await inspect(ann, "hold-end");
+  await ann.confirm();
+  await shows(ann.at("hold-state"), "It ends on");
+  await shows(ann.at("pending-action"), "ann is ending the legal hold");
+  await ann.at("legal-hold").evaluate((panel) => panel.scrollIntoView());
+  await inspect(ann, "hold-ending");
+  await ann.at("hold-switch").getByText("Keep the hold").click();
+  await ann.at("pending-action").waitFor({ state: "detached" });
 }
 
 async function readsAuditLog(ann, owner) {
@@ -308,10 +322,16 @@ async function readsAuditLog(ann, owner) {
 async function worksInGerman(stage) {
   const ann = await stage.person(3, { phone: true, locale: "de-DE" });
   await ann.signIn("ann", stage.director.password);
-  const marks = { people: "offboard", usage: "usage-people", export: "team-export-start", audit: "audited" };
+  const marks = {
+    people: "offboard",
+    rules: "hold-switch",
+    usage: "usage-people",
+    export: "team-export-start",
+    audit: "audited",
+  };
   for (const [tab, mark] of Object.entries(marks)) {
     await openTeam(ann, tab);
-    await ann.at(mark).filter({ visible: true }).first().waitFor();
+    await ann.at(mark).filter({ visible: true }).first().scrollIntoViewIfNeeded();
     const overflow = await ann
       .at("team-view")
       .locator(".scroll")
@@ -319,4 +339,10 @@ async function worksInGerman(stage) {
     assert.equal(overflow, 0, `${tab} fits the screen`);
     await inspect(ann, `german-${tab}`);
   }
+  await navigate(ann, "#/");
+  await ann.open("#operations");
+  await ann.at("members").click();
+  await ann.at("tab-repeating").click();
+  await ann.at("repeating-stop").waitFor();
+  await inspect(ann, "german-repeating");
 }

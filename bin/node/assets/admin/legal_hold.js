@@ -25,7 +25,7 @@ export class HoldNote {
   /** @param {App} app @param {string} text */
   constructor(app, text) {
     this.app = app;
-    this.element = h('p', { class: 'notice warning hold-note', 'data-testid': 'hold-note' }, text);
+    this.element = h('p', { class: 'notice warning compact', 'data-testid': 'hold-note' }, text);
     this.update();
   }
 

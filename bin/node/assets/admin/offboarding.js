@@ -142,7 +142,7 @@ function personSteps({ suspended, groups, tokens, invites, repeating }) {
     ...repeating.map(({ channel, every }) =>
       t('offboard.repeating', {
         place: channel ? `#${visible(channel)}` : t('offboard.private'),
-        rule: t(`scheduled.repeats.${every}`),
+        rule: t(`offboard.every.${every}`),
       }),
     ),
   ];
@@ -183,7 +183,7 @@ async function openDeletion(app, name, reload) {
     ),
   ];
   openForm({ title, action: t('account.delete'), isDangerous: true }, fields, async (values) => {
-    await app.api.call('DELETE', `/v1/admin/users/${name}?erase_messages=${'erase' in values}`);
+    await app.api.call('DELETE', `/v1/admin/users/${name}`, { erase_messages: 'erase' in values });
     await app.pending.load();
     return reload;
   });

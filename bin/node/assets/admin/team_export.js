@@ -97,6 +97,7 @@ export class TeamExport {
     } catch (/** @type {any} */ error) {
       tellError(this.error, error);
       if (['too_fast', 'busy'].includes(error.code)) say(this.error, t('download.running'));
+      if (error.code === 'no_seal_key') say(this.error, t('download.no_seal_key'));
     }
     set(this.submit, 'disabled', false);
   }

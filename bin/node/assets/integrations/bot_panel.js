@@ -8,7 +8,7 @@ import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
 import { avatar } from '../view/avatar.js';
 import { botTag } from './bot_tag.js';
-import { confirm } from '../view/dialogs.js';
+import { confirm, inform } from '../view/dialogs.js';
 import { button, field, input, openForm, select, showRows, showSecrets } from '../ui/forms.js';
 import { refuseDuringHold } from '../admin/legal_hold.js';
 import { problemLine, showProblem } from '../admin/problems.js';
@@ -17,7 +17,7 @@ import { openTokenForm, showTokens } from './tokens.js';
 
 /** @typedef {{time: string, ok: boolean, status?: number, error?: string}} Result */
 /** @typedef {{on: string, paused: boolean, last_result?: Result, failing_since?: string}} Webhook */
-/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook, unknown_methods?: string[], problem?: import('../admin/problems.js').Problem}} Bot */
+/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook, unknown_methods?: string[], stopped_hooks?: number, problem?: import('../admin/problems.js').Problem}} Bot */
 
 const WORD_PREFIX = 'word:';
 const USER_PAGES_MAX = 50;
@@ -35,6 +35,7 @@ export class BotPanel {
     this.title = h('bdi', { 'data-profile': bot.name });
     this.details = h('small', { class: 'muted' });
     this.problem = problemLine();
+    this.stoppedHooks = h('p', { class: 'notice warning compact', 'data-testid': 'stopped-hooks', hidden: true });
     this.suspend = button('bot-suspend', '', () => this.toggleSuspended());
     this.transfer = button('bot-transfer', t('bot.transfer'), () =>
       this.openTransferForm().catch((error) => app.toast(error)),
@@ -66,6 +67,7 @@ export class BotPanel {
       'li',
       { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name },
       head,
+      this.stoppedHooks,
       this.tokens.section,
       this.webhook.section,
       this.commands.section,
@@ -94,6 +96,8 @@ export class BotPanel {
       visible([`@${bot.name}`, manager, bot.suspended && t('team.suspended')].filter(Boolean).join(' \u00b7 ')),
     );
     showProblem(this.problem, bot.problem);
+    say(this.stoppedHooks, bot.stopped_hooks ? t('bot.stopped_hooks', { n: bot.stopped_hooks }) : '');
+    show(this.stoppedHooks, Boolean(bot.stopped_hooks));
     say(this.suspend, t(bot.suspended ? 'team.readmit' : 'team.suspend'));
     show(this.transfer, isManager || (isOwner && bot.unmanaged === true));
     show(this.remove, isManager || isOwner);
@@ -238,8 +242,9 @@ export class BotPanel {
       { title: t('bot.transfer.title', { name: bot.name }), action: t('bot.transfer') },
       fields,
       async ({ manager }) => {
-        await app.api.call('PATCH', `/v1/bots/${bot.name}`, { manager });
+        const { stopped_hooks: n } = await app.api.call('PATCH', `/v1/bots/${bot.name}`, { manager });
         this.reload();
+        if (n > 0) return () => inform(t('bot.transfer.title', { name: bot.name }), t('bot.stopped_hooks', { n }));
       },
     );
   }

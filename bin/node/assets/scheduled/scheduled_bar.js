@@ -49,8 +49,8 @@ export class ScheduledBar {
         h(
           'bdi',
           { class: 'muted' },
-          item.every && `${t(`scheduled.repeats.${item.every}`)}: `,
           visible(item.text.replace(/\s+/g, ' ')),
+          item.every && ` \u00b7 ${t(`scheduled.repeats.${item.every}`)}`,
         ),
       ),
       button('scheduled-edit', t('scheduled.edit'), () => openSchedule(app, item)),

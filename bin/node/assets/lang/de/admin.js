@@ -54,6 +54,8 @@ export const ADMIN = {
   'download.start': 'Export starten',
   'download.started': 'Der Download hat begonnen. Dein Browser zeigt den Fortschritt.',
   'download.running': 'Ein anderer Export läuft, oder der Server ist ausgelastet. Versuche es später erneut.',
+  'download.no_seal_key':
+    'Diesem Knoten fehlt der Schlüssel (seal.key) für den Download. Verwende stattdessen chatctl export.',
   'error.export_filter_invalid':
     'Das erste Datum muss vor dem zweiten liegen, und ein Filter kann höchstens 100 Namen haben.',
   'error.no_such_channel.detail': 'Es gibt keinen Kanal namens {term}.',
@@ -71,7 +73,10 @@ export const ADMIN = {
   'offboard.groups': 'Die Person wird aus {names} entfernt.',
   'offboard.tokens': { one: 'Ihr API-Token gilt nicht mehr.', other: 'Ihre {n} API-Tokens gelten nicht mehr.' },
   'offboard.invites': { one: 'Ihre Einladung gilt nicht mehr.', other: 'Ihre {n} Einladungen gelten nicht mehr.' },
-  'offboard.repeating': 'Ihre wiederkehrende Nachricht in {place} endet ({rule}).',
+  'offboard.repeating': 'Ihre {rule} Nachricht in {place} endet.',
+  'offboard.every.day': 'tägliche',
+  'offboard.every.weekday': 'werktägliche',
+  'offboard.every.week': 'wöchentliche',
   'offboard.private': 'einer privaten Unterhaltung',
   'offboard.successor': 'Bots übertragen an',
   'offboard.unmanaged':
@@ -89,6 +94,10 @@ export const ADMIN = {
   'offboard.ends.command': 'Sein Slash-Befehl /{name} endet.',
   'offboard.replace': 'So lässt sich das ersetzen:',
   'offboard.done': 'Das Offboarding für {name} ist abgeschlossen.',
+  'bot.stopped_hooks': {
+    one: '{n} seiner eingehenden Webhooks kann nicht posten. Füge den Bot dem Kanal wieder hinzu.',
+    other: '{n} seiner eingehenden Webhooks können nicht posten. Füge den Bot den Kanälen wieder hinzu.',
+  },
   'erase.title': 'Konto von {name} löschen?',
   'erase.text':
     'Der Benutzername kann nie wieder verwendet werden, und private Kanäle, deren letztes Mitglied die Person ist, werden gelöscht. Ihre Nachrichten bleiben unter „gelöschtes Konto“ sichtbar, sofern du sie nicht ebenfalls löschst. Exportiere vorher, was du brauchst.',

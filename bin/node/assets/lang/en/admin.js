@@ -51,6 +51,7 @@ export const ADMIN = {
   'download.start': 'Start export',
   'download.started': 'The download has started. Your browser shows its progress.',
   'download.running': 'Another export is running, or the server is busy. Try again later.',
+  'download.no_seal_key': 'This node has no seal key, so it cannot offer the download. Use chatctl export instead.',
   'error.export_filter_invalid': 'The first date must be before the second, and a filter can have at most 100 names.',
   'error.no_such_channel.detail': 'There is no channel named {term}.',
   'error.account_deleted.detail': 'The account {term} has been deleted.',
@@ -67,7 +68,10 @@ export const ADMIN = {
   'offboard.groups': 'They are removed from {names}.',
   'offboard.tokens': { one: 'Their API token stops working.', other: 'Their {n} API tokens stop working.' },
   'offboard.invites': { one: 'Their invite stops working.', other: 'Their {n} invites stop working.' },
-  'offboard.repeating': 'Their repeating message in {place} stops ({rule}).',
+  'offboard.repeating': 'Their {rule} message in {place} stops.',
+  'offboard.every.day': 'daily',
+  'offboard.every.weekday': 'Monday to Friday',
+  'offboard.every.week': 'weekly',
   'offboard.private': 'a private conversation',
   'offboard.successor': 'Transfer their bots to',
   'offboard.unmanaged':
@@ -85,6 +89,10 @@ export const ADMIN = {
   'offboard.ends.command': 'Its slash command /{name} stops.',
   'offboard.replace': 'To replace it:',
   'offboard.done': '{name} was offboarded.',
+  'bot.stopped_hooks': {
+    one: '{n} of its incoming webhooks cannot post. Add the bot to that channel again.',
+    other: '{n} of its incoming webhooks cannot post. Add the bot to those channels again.',
+  },
   'erase.title': 'Delete the account of {name}?',
   'erase.text':
     'The username can never be used again, and private channels in which they are the last member are deleted. Their messages stay under the name “deleted user”, unless you delete them too. If you need a copy, export it first.',
