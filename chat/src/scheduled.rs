@@ -262,10 +262,8 @@ impl State {
             ScheduleAction::Cancel(id) => existing(id).map(|_| (id, None, None))?,
         };
         if let (Some(item), Some(text)) = (&item, action.text()) {
-            item.message
-                .filter(|_| id == revision)
-                .map(|id| self.message(account, id))
-                .transpose()?;
+            let message = item.message.filter(|_| id == revision);
+            message.map(|id| self.message(account, id)).transpose()?;
             self.check_scheduled(entry, account, item, text)?;
             let may_repeat = item.to.is_none() || self.has_safe_defaults();
             if repeat.as_ref().is_some_and(|(repeat, _)| !may_repeat || !repeat.is_valid()) {
@@ -274,10 +272,8 @@ impl State {
             self.check_pending_quota(account, id)?;
         }
         self.replace_scheduled(entry, (account, id), item, repeat);
-        Ok((
-            CommandResponse::Scheduled { id },
-            Some(Event::Scheduled { index: entry.index, account }),
-        ))
+        let event = Event::Scheduled { index: entry.index, account };
+        Ok((CommandResponse::Scheduled { id }, Some(event)))
     }
 
     /// Adds, replaces or removes an item. A new one replaces the oldest past reminder if the account's quota is full.

@@ -299,6 +299,7 @@ impl TeamAction {
 }
 
 impl State {
+    #[expect(clippy::too_many_lines, reason = "it has a row for every action")]
     pub(crate) fn apply_team_action(
         &mut self,
         entry: Entry,

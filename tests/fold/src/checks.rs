@@ -180,11 +180,8 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
     }
     if state.has_legal_hold() {
         // No owner has ended it.
-        assert_eq!(
-            state.due(ConversationId(0), usize::MAX, now_us).0,
-            None,
-            "a held message expires"
-        );
+        let (tick, _) = state.due(ConversationId(0), usize::MAX, now_us);
+        assert_eq!(tick, None, "a held message expires");
         return;
     }
     assert_eq!(state.kept_texts().next(), None, "a version stays after its hold");
@@ -220,10 +217,8 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
     apply(&mut state, Body::System(SystemAction::Mail(MailStep::Sweep)));
     assert_eq!(state.unneeded_mails(u64::MAX).next(), None, "a mail never expires");
     for meta in state.bodies(0, u64::MAX) {
-        assert!(
-            state.retention_us(meta.conversation).is_none(),
-            "a message never expires: {meta:?}"
-        );
+        let retention_us = state.retention_us(meta.conversation);
+        assert_eq!(retention_us, None, "a message never expires: {meta:?}");
     }
     assert_eq!(state.retention_overdue_us(now_us), 0);
     let files = state.file_usage();

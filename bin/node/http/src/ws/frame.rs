@@ -288,6 +288,7 @@ pub(super) enum ServerFrame {
 
 impl ServerFrame {
     /// Returns the frame for the event at this index.
+    #[expect(clippy::too_many_lines, reason = "it has a row for every event")]
     pub(super) fn of(index: u64, event: ClientEvent, format: Format) -> Self {
         let json = |message| Message::from(message).in_format(format);
         let cursor = index.to_string();
