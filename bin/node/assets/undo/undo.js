@@ -96,7 +96,7 @@ export class PendingList {
         // A hold keeps an action listed after its undo period.
         (!held || Date.parse(until) > this.app.clock.now()) && `${t('undo.until', { time: date(until) })} `,
         held ? t('hold.pending') : !isDeletion && `${t('undo.effective')} `,
-        erasedBy && t('undo.erased', { time: date(erasedBy) }),
+        erasedBy && t(action === 'delete_account' ? 'erase.erased' : 'undo.erased', { time: date(erasedBy) }),
       ),
       item.may_undo &&
         h(
