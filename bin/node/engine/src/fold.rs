@@ -5,7 +5,8 @@
 //!
 //! Invariants:
 //! - the publisher's cursor passes an entry after the state reflects it, and before its proposer gets a response;
-//! - a thread that needs both locks takes the state before the progress.
+//! - a thread that needs both locks takes the state before the progress;
+//! - a thread holds at most one lock on the state.
 
 mod body_reader;
 pub mod digests;
@@ -15,6 +16,7 @@ mod marker_buffer;
 mod subscribers;
 
 use std::{
+    cell::Cell,
     error::Error,
     ops::Deref,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -84,9 +86,20 @@ struct Progress {
     backlog: Backlog,
 }
 
+thread_local! {
+    /// Whether this thread has a [`StateGuard`].
+    static IS_READING: Cell<bool> = const { Cell::new(false) };
+}
+
 /// A read lock on the chat state.
 #[derive(Debug)]
 pub(crate) struct StateGuard<'a>(replicated_log::StateGuard<'a, Chat>);
+
+impl Drop for StateGuard<'_> {
+    fn drop(&mut self) {
+        IS_READING.set(false);
+    }
+}
 
 impl Deref for StateGuard<'_> {
     type Target = State;
@@ -114,6 +127,8 @@ impl Fold {
 
     /// Locks the state for reading.
     pub(crate) fn state(&self) -> StateGuard<'_> {
+        // A second lock would wait for the applier whenever that waits for the first, which a test rarely meets.
+        assert!(!IS_READING.replace(true), "this thread has locked the state already");
         StateGuard(self.applier.state())
     }
 

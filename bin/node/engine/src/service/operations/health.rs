@@ -43,9 +43,10 @@ impl Service {
             node.client = self.client_url(NodeId(node.id), &node.client);
         }
         let recorded_id = self.inner.fold.state().highest_node_id();
+        let legal_hold = self.inner.fold.state().has_legal_hold();
         ClusterView {
             highest_node_id: view.nodes.iter().map(|node| node.id).chain([recorded_id]).max(),
-            legal_hold: self.inner.fold.state().has_legal_hold(),
+            legal_hold,
             times_stand: self.inner.clock.frozen_timestamps(),
             expiry_delay_s: (overdue_s > 0).then_some(overdue_s),
             clock_difference_s: self.clock_difference_s(),
