@@ -49,6 +49,9 @@ pub struct NewToken {
     pub token_hash: TokenHash,
 }
 
+/// The default label of a token for a bot that is written for Slack.
+pub const SLACK_LABEL: &str = "Slack API";
+
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct ApiToken {
     pub(crate) account: AccountId,

@@ -8,6 +8,7 @@ use crate::{
     api_tokens::TokenScope,
     apply::{Entry, ExecResult},
     audit::AuditAction,
+    bots::outgoing::Trigger,
     id::{AccountId, ConversationId, InviteId},
     permissions::Permission,
     rejection::Rejection,
@@ -47,12 +48,23 @@ pub struct OffboardedBot {
     pub stopped_hooks: usize,
     /// The number of private channels that it leaves, because the successor is no member.
     pub private_channels: usize,
-    /// The label of each API token that ends, and whether it can write.
-    pub tokens: Vec<(String, bool)>,
-    /// Whether it has an outgoing webhook, which ends.
-    pub has_webhook: bool,
-    /// Its slash commands, which end.
-    pub commands: Vec<String>,
+    /// Its API tokens, which end.
+    pub tokens: Vec<EndingToken>,
+    /// The trigger of its outgoing webhook, which ends.
+    pub webhook: Option<Trigger>,
+    /// The name and the description of each of its slash commands, which end.
+    pub commands: Vec<(String, String)>,
+}
+
+/// What it takes to replace a bot's API token.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct EndingToken {
+    /// Its label.
+    pub label: String,
+    /// Whether it can write as well as read.
+    pub can_write: bool,
+    /// The time from its creation to its expiry, if it has one.
+    pub lifetime_us: Option<u64>,
 }
 
 impl State {
@@ -108,8 +120,11 @@ impl State {
         for (_, token) in self.api_tokens.of(bot).filter(|(_, it)| !it.has_expired(now_us)) {
             match token.scope {
                 TokenScope::Post(id) => hooks.extend(self.hook_posts(bot, id).then_some(id)),
-                TokenScope::Read => tokens.push((token.label.clone(), false)),
-                TokenScope::Write => tokens.push((token.label.clone(), true)),
+                TokenScope::Read | TokenScope::Write => tokens.push(EndingToken {
+                    label: token.label.clone(),
+                    can_write: token.scope == TokenScope::Write,
+                    lifetime_us: token.expires_us.map(|it| it.saturating_sub(token.created_us)),
+                }),
             }
         }
         let stopped_hooks = hooks.iter().filter(|id| leaves(id)).count();
@@ -121,8 +136,8 @@ impl State {
             stopped_hooks,
             private_channels: account.conversations.keys().filter(|id| leaves(id)).count(),
             tokens,
-            has_webhook: self.webhooks.contains_key(&bot),
-            commands: commands.map(|(name, _)| name.into()).collect(),
+            webhook: self.webhooks.get(&bot).map(|it| it.trigger.clone()),
+            commands: commands.map(|(name, it)| (name.into(), it.description.clone())).collect(),
         }
     }
 

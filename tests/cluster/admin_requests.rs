@@ -57,6 +57,7 @@ async fn a_hold_keeps_every_version_through_a_failover_and_a_restore_and_then_er
     bobs_cli.expect(0, &["edit", &edited, second]);
     bobs_cli.expect(0, &["delete", message["id"].as_str().unwrap()]);
     assert!(!cli.expect(0, &["search", "first"]).contains(first));
+    assert!(Cli::logged_in(&cluster, "bob").expect(0, &["admin", "legal-hold"]).contains("is on"));
     assert!(cli.expect(0, &["admin", "settings", "--retention", "5s"]).contains("legal hold"));
     // Moves the kept entries from the log to the history files.
     uploader.send(&random_bytes("other", 3 << 20)).await;
@@ -105,7 +106,10 @@ async fn a_leavers_webhook_keeps_posting_and_their_messages_are_erased() {
     let hook = bob.create_hook("general", "deploy", None).await.unwrap().url.unwrap();
     let hook = hook.expose().rsplit('/').next().unwrap();
     let bobs_cli = Cli::logged_in(&cluster, "bob");
-    bobs_cli.expect(0, &["token", "create", "--bot", "deploy", "--label", "Bob's $CI"]);
+    bobs_cli.expect(
+        0,
+        &["token", "create", "--bot", "deploy", "--label", "Bob's $CI", "--expires", "30d"],
+    );
     let repeating =
         json_of(&bobs_cli, &["send", "#general", "stand-up-words", "--in", "1s", "--every", "day"]);
     eventually("it has posted", async || {
@@ -120,9 +124,16 @@ async fn a_leavers_webhook_keeps_posting_and_their_messages_are_erased() {
         (&json!([{"channel": "general", "every": "day"}]), &json!(1))
     );
     assert!(cli.expect(2, &["admin", "offboard", "bob"]).contains("--yes"));
+    for (wrong, cause) in
+        [(["bob", "--to", "nobody"], "`nobody`"), (["deploy", "--to", "owner"], "only people")]
+    {
+        let refusal = cli.expect(1, &[&["admin", "offboard", "--yes"], &wrong[..]].concat());
+        assert!(refusal.contains(cause), "{refusal}");
+    }
     cli.expect(0, &["admin", "offboard", "bob", "--yes"]);
     let replace = shlex::split(plan["bots"][0]["ending"][0]["replace"].as_str().unwrap()).unwrap();
     cli.expect(0, &Vec::from_iter(replace.iter().skip(1).map(String::as_str)));
+    assert!(replace.ends_with(&["--expires".into(), "30d".into()]), "{replace:?}");
     assert_eq!(json_of(&cli, &["tokens"])["label"], "Bob's $CI");
 
     cli.expect(0, &["admin", "delete", "bob", "--erase-messages", "--yes"]);
@@ -130,5 +141,8 @@ async fn a_leavers_webhook_keeps_posting_and_their_messages_are_erased() {
     owner.post_to_hook(hook, json!({"text": "deployed"})).await.unwrap();
     assert!(cli.expect(0, &["admin", "usage"]).contains("messages in 7 days: 1"));
     let audit = cli.expect(0, &["admin", "audit"]);
-    assert!(audit.contains("offboard count=1 manager=owner user=bob"), "{audit}");
+    assert!(
+        audit.contains("offboard count=1 manager=owner user=bob: transferred 1 bot"),
+        "{audit}"
+    );
 }

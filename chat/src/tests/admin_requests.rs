@@ -103,7 +103,7 @@ fn offboarding_does_what_its_plan_shows() {
         );
         let lost = usize::from(!posts);
         assert_eq!((bot.hooks, bot.stopped_hooks, bot.private_channels), (1 - lost, lost, lost));
-        assert_eq!((bot.tokens.len(), &bot.commands[..]), (1, &["ship".into()][..]));
+        assert_eq!((bot.tokens.len(), bot.commands.len(), &*bot.commands[0].0), (1, 1, "ship"));
 
         must(&mut world, "olga", offboard("adam", to));
         assert!(world.state.account_named("adam").unwrap().suspended && !works(&world, token));

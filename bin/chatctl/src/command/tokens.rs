@@ -1,5 +1,6 @@
 //! `token` and `tokens`: API tokens.
 
+use chat::api_tokens::SLACK_LABEL;
 use clap::Subcommand;
 use serde_json::json;
 
@@ -10,8 +11,6 @@ use crate::{
     output::visible_line,
 };
 
-/// The default label of a token that is created with `--slack`.
-const SLACK_LABEL: &str = "Slack API";
 const SLACK_WARNING: &str =
     "warning: a program that does not use SLACK_API_URL sends this token to slack.com";
 /// The default label of a token that is created with `--mcp`.

@@ -2,10 +2,11 @@
 
 use clap::Args;
 
+use super::offboarding::counted;
 use crate::{
     Audited, ClientError,
     app::{App, Pagination},
-    output::visible_line,
+    output::{format_seconds, visible_line},
 };
 
 #[derive(Args, Debug)]
@@ -42,5 +43,28 @@ fn line(app: &App, entry: &Audited) -> String {
     };
     let (time, by) = (app.output.time(&entry.time), visible_line(by));
     let details: String = details.collect();
-    format!("{time} {by} {}{details} (entry {})", visible_line(&entry.act), entry.id)
+    let meaning = meaning(entry).map(|it| format!(": {it}")).unwrap_or_default();
+    format!("{time} {by} {}{details}{meaning} (entry {})", visible_line(&entry.act), entry.id)
+}
+
+/// Explains an entry whose names do not say what happened.
+fn meaning(entry: &Audited) -> Option<String> {
+    let detail = |key| entry.more.get(key);
+    let text = match entry.act.as_str() {
+        "legal_hold" if detail("enabled")? == false => {
+            "asked to end the hold after the undo period"
+        }
+        "delete_account" => "asked to delete the account after the undo period",
+        "readmit" => "ended the suspension",
+        "reset" => "created a link that resets the password",
+        "usergroup_bot" => "changed which bot may edit the user group",
+        "offboard" => {
+            return Some(format!("transferred {}", counted(detail("count")?.as_u64()?, "bot")));
+        }
+        _ => {
+            let seconds = ["retention", "undo_within", "erase_within"].into_iter().find_map(detail);
+            return seconds?.as_u64().map(format_seconds);
+        }
+    };
+    Some(text.to_owned())
 }

@@ -90,7 +90,7 @@ pub(super) async fn offboard(app: &App, args: OffboardArgs) -> Result<(), Client
     app.output.done(&plan, &format!("{user} is offboarded"))
 }
 
-fn counted(count: u64, what: &str) -> String {
+pub(super) fn counted(count: u64, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
@@ -102,17 +102,20 @@ fn describe(plan: &OffboardingPlan) -> String {
     };
     let mut lines =
         vec![format!("Offboarding {}:", plan.user), format!("  The account {account}.")];
-    lines.extend(plan.groups.iter().map(|group| format!("  It leaves the user group @{group}.")));
     lines.extend(
-        (plan.tokens > 0).then(|| format!("  It loses {}.", counted(plan.tokens, "API token"))),
+        plan.groups.iter().map(|group| format!("  The account leaves the user group @{group}.")),
     );
-    lines.extend(plan.invites.iter().map(|id| format!("  Its invite {id} ends.")));
+    lines.extend(
+        (plan.tokens > 0)
+            .then(|| format!("  The account loses {}.", counted(plan.tokens, "API token"))),
+    );
+    lines.extend(plan.invites.iter().map(|id| format!("  Their invite {id} ends.")));
     lines.extend(plan.repeating.iter().map(|it| {
         let place = it
             .channel
             .as_ref()
             .map_or_else(|| "a private conversation".to_owned(), |it| format!("#{it}"));
-        format!("  Its message to {place} every {} ends.", it.every)
+        format!("  Their message to {place} every {} ends.", it.every)
     }));
     for bot in &plan.bots {
         lines.push(match &plan.successor {
@@ -124,26 +127,34 @@ fn describe(plan: &OffboardingPlan) -> String {
                 bot.name
             ),
         });
-        lines.extend(bot_lines(bot));
+        lines.extend(bot_lines(bot, plan.successor.as_deref().unwrap_or("its new manager")));
     }
     lines.iter().map(|line| visible_line(line)).collect::<Vec<_>>().join("\n")
 }
 
-fn bot_lines(bot: &LeaversBot) -> impl Iterator<Item = String> {
+fn bot_lines(bot: &LeaversBot, manager: &str) -> impl Iterator<Item = String> {
     let counts = [
-        (bot.hooks, "Incoming webhooks that keep posting"),
+        (
+            bot.hooks,
+            "Incoming webhooks that keep posting",
+            " Whoever knows their URLs can still post.",
+        ),
         (
             bot.private_channels,
             "Private channels that it leaves, because its new manager is no member",
+            "",
         ),
-        (bot.stopped_hooks, "Incoming webhooks that stop in those channels"),
+        (
+            bot.stopped_hooks,
+            "Incoming webhooks that stop in those channels",
+            " To keep them, have the new manager added there first.",
+        ),
     ];
-    let counts = counts.into_iter().filter(|(count, _)| *count > 0);
-    let secrets = bot
-        .ending
-        .iter()
-        .map(|it| format!("    Its {} ends. To replace it: {}", secret(it), it.replace));
-    counts.map(|(count, what)| format!("    {what}: {count}.")).chain(secrets)
+    let counts = counts.into_iter().filter(|(count, ..)| *count > 0);
+    let secrets = bot.ending.iter().map(move |it| {
+        format!("    Its {} ends. To replace it, {manager} runs: {}", secret(it), it.replace)
+    });
+    counts.map(|(count, what, advice)| format!("    {what}: {count}.{advice}")).chain(secrets)
 }
 
 fn secret(EndingSecret { kind, name, .. }: &EndingSecret) -> String {

@@ -93,6 +93,9 @@ fn describe(output: &Output, pending: &PendingAction) -> String {
         ""
     };
     let until = output.time_with_offset(&pending.until);
+    if pending.held && pending.action == "delete_account" {
+        return format!("{what} once the legal hold has ended, and not before {until}");
+    }
     format!("{what} at {until}{}{joins}", erased.unwrap_or_default())
 }
 

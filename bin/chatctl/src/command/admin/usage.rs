@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::offboarding::counted;
 use crate::{
     ClientError, FileSpace, UsageDetails,
     app::App,
@@ -32,7 +33,8 @@ fn print_details(app: &App, details: &UsageDetails) -> Result<(), ClientError> {
     }
     let print = |what: &str, label: String, FileSpace { name, files, bytes, .. }: &FileSpace| {
         let name = Some(name).filter(|name| !name.is_empty());
-        let text = format!("{}: {} ({files})", visible_line(&label), format_size(*bytes));
+        let (label, size) = (visible_line(&label), format_size(*bytes));
+        let text = format!("{label}: {size} in {}", counted(*files, "file"));
         app.output.item(&json!({"what": what, "name": name, "files": files, "used": bytes}), &text)
     };
     details

@@ -3,7 +3,7 @@
 use axum::{Json, http::StatusCode};
 use chat::bots::{
     BotView,
-    outgoing::{Attempt, Trigger, Webhook},
+    outgoing::{Attempt, Webhook},
 };
 use engine::{
     clock::utc::rfc3339,
@@ -192,11 +192,7 @@ impl From<BotView> for Bot {
 impl From<Webhook> for WebhookStatus {
     fn from(webhook: Webhook) -> Self {
         Self {
-            on: match webhook.trigger {
-                Trigger::All => "all".to_owned(),
-                Trigger::Mention => "mention".to_owned(),
-                Trigger::Word(word) => format!("word:{word}"),
-            },
+            on: super::webhooks::trigger_text(&webhook.trigger),
             paused: webhook.paused,
             last_result: webhook
                 .last

@@ -1,11 +1,15 @@
 //! People who leave: their offboarding, and the deletion of their accounts by an owner.
 
 use axum::{Json, http::StatusCode};
-use chat::offboarding::{OffboardedBot, Offboarding};
+use chat::{
+    api_tokens::SLACK_LABEL,
+    limits::{DAY_US, SECOND_US},
+    offboarding::{EndingToken, OffboardedBot, Offboarding},
+};
 use engine::service::{Caller, RequestContext};
 use serde::{Deserialize, Serialize};
 
-use super::scheduled::Interval;
+use super::{scheduled::Interval, webhooks::trigger_text};
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -175,28 +179,55 @@ impl From<OffboardedBot> for LeaversBot {
             stopped_hooks,
             private_channels,
             tokens,
-            has_webhook,
+            webhook,
             commands,
         } = bot;
-        let tokens = tokens.into_iter().map(|(label, can_write)| {
-            let (option, scope) =
-                (format!("--label={label}"), if can_write { "write" } else { "read" });
-            // Only a NUL byte cannot be quoted, and no label has one.
-            let option = shlex::try_quote(&option).unwrap_or_default();
-            let replace = format!("chatctl token create --bot {name} --scope {scope} {option}");
-            EndingSecret { kind: "token", name: label, replace }
+        let tokens = tokens.into_iter().map(|token| EndingSecret {
+            kind: "token",
+            replace: token_command(&name, &token),
+            name: token.label,
         });
-        let webhook = has_webhook.then(|| EndingSecret {
+        let webhook = webhook.map(|trigger| EndingSecret {
             kind: "webhook",
             name: String::new(),
-            replace: format!("chatctl bot webhook {name} URL --on TRIGGER"),
+            replace: format!(
+                "chatctl bot webhook {name} URL{}",
+                option("on", &trigger_text(&trigger))
+            ),
         });
-        let commands = commands.into_iter().map(|command| EndingSecret {
+        let commands = commands.into_iter().map(|(command, description)| EndingSecret {
             kind: "command",
-            replace: format!("chatctl bot command {name} /{command} URL"),
+            replace: format!(
+                "chatctl bot command {name} /{command} URL{}",
+                option("description", &description)
+            ),
             name: command,
         });
         let ending = tokens.chain(webhook).chain(commands).collect();
         Self { name, hooks, stopped_hooks, private_channels, ending }
     }
+}
+
+fn token_command(bot: &str, token: &EndingToken) -> String {
+    let scope = if token.can_write { "write" } else { "read" };
+    let label = if token.label == SLACK_LABEL {
+        " --slack".to_owned()
+    } else {
+        option("label", &token.label)
+    };
+    let expires = match token.lifetime_us {
+        Some(us) if us.is_multiple_of(DAY_US) => format!(" --expires {}d", us / DAY_US),
+        Some(us) => format!(" --expires {}s", us.div_ceil(SECOND_US)),
+        None => String::new(),
+    };
+    format!("chatctl token create --bot {bot} --scope {scope}{label}{expires}")
+}
+
+/// Returns an option of a shell command with the space before it, or nothing for an empty value.
+fn option(name: &str, value: &str) -> String {
+    if value.is_empty() {
+        return String::new();
+    }
+    // Only a NUL byte cannot be quoted, and no label, trigger or description has one.
+    format!(" --{name}={}", shlex::try_quote(value).unwrap_or_default())
 }

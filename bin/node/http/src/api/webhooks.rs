@@ -83,6 +83,14 @@ fn trigger(on: &str) -> Result<Trigger, Rejection> {
     }
 }
 
+pub(super) fn trigger_text(trigger: &Trigger) -> String {
+    match trigger {
+        Trigger::All => "all".to_owned(),
+        Trigger::Mention => "mention".to_owned(),
+        Trigger::Word(word) => format!("word:{word}"),
+    }
+}
+
 /// The request body of `PUT /v1/bots/{name}/webhook`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -1,9 +1,38 @@
 //! People who leave: their offboarding, and the deletion of their accounts by an owner.
 
-use chat::{RequestId, TeamAction, offboarding::Offboarding};
+use chat::{
+    Rejection, RequestId, State, TeamAction, offboarding::Offboarding, permissions::Permission,
+};
 
 use super::users::lookup_username;
 use crate::service::{Caller, RequestContext, ServiceError};
+
+/// Says which of the two names an offboarding is refused for.
+fn explained(
+    state: &State,
+    caller: Caller,
+    (user, to): (&str, Option<&str>),
+    rejection: Rejection,
+) -> ServiceError {
+    let error = ServiceError::from(rejection);
+    let may = |permission| state.check_permission(caller.account, permission).is_ok();
+    let hint = match rejection {
+        Rejection::NoSuchUser | Rejection::AccountDeleted => {
+            let name = to.filter(|_| state.undeleted_account(user).is_some()).unwrap_or(user);
+            return error.with_detail(Some(format!("`{name}`")));
+        }
+        Rejection::BotAccount => "only people are offboarded; transfer or delete a bot instead",
+        Rejection::NotAllowed
+            if to.is_some()
+                && may(Permission::Suspend)
+                && !may(Permission::TransferLeaversBots) =>
+        {
+            "only owners name a successor, and admins can offboard only members and guests"
+        }
+        _ => return error,
+    };
+    ServiceError { hint: hint.to_owned(), ..error }
+}
 
 impl RequestContext {
     /// Returns the effects that [`offboard`](Self::offboard) would have now.
@@ -20,9 +49,11 @@ impl RequestContext {
         self.barrier().await?;
         let (user, to) = (lookup_username(name)?, to.map(lookup_username).transpose()?);
         let now_us = self.service.clock_us();
-        Ok(self.read_state(|state| {
-            state.offboarding(caller.account, (&user, to.as_deref()), now_us)
-        })?)
+        let names = (user.as_str(), to.as_deref());
+        self.read_state(|state| {
+            let plan = state.offboarding(caller.account, names, now_us);
+            plan.map_err(|rejection| explained(state, caller, names, rejection))
+        })
     }
 
     /// Suspends a person, removes them from all user groups, and transfers their bots: all or nothing.

@@ -53,14 +53,24 @@ impl TeamExport {
 impl ExportRequest {
     fn resolve(&self, state: &State, caller: Caller) -> Result<TeamExport, ServiceError> {
         state.check_permission(caller.account, Permission::Export)?;
-        (self.from.len().max(self.channels.len()) <= FILTER_NAMES_MAX)
-            .ok_or(Rejection::ExportFilterInvalid)?;
+        (self.from.len().max(self.channels.len()) <= FILTER_NAMES_MAX).ok_or_else(|| {
+            let message = format!(
+                "an export can name at most {FILTER_NAMES_MAX} people and as many channels"
+            );
+            wrong_filter(message, "split the export")
+        })?;
         let query = ExportQuery {
             after_us: date("after", self.after.as_deref())?,
             before_us: date("before", self.before.as_deref())?,
             includes_deleted: self.includes_deleted,
             ..ExportQuery::default()
         };
+        query.validate().map_err(|_period| {
+            wrong_filter(
+                "an export's start must be before its end".to_owned(),
+                "make `after` earlier than `before`",
+            )
+        })?;
         let mut export = TeamExport { private: self.private, query: query.clone() };
         let all = ExportFilter {
             by: caller.account,
@@ -94,11 +104,16 @@ fn quoted(text: &str) -> String {
 fn date(field: &str, text: Option<&str>) -> Result<Option<u64>, ServiceError> {
     let parse = |text: &str| {
         from_date_or_rfc3339(text.trim()).ok_or_else(|| {
-            let example = "a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z";
+            let example =
+                "a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z, from 1970 on";
             ServiceError::malformed(format!("`{field}` must be {example}, not {}", quoted(text)))
         })
     };
     text.map(parse).transpose()
+}
+
+fn wrong_filter(message: String, hint: &str) -> ServiceError {
+    ServiceError { message, hint: hint.to_owned(), ..Rejection::ExportFilterInvalid.into() }
 }
 
 fn wrong_author(rejection: Rejection, name: &str) -> ServiceError {
