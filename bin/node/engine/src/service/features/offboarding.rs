@@ -16,20 +16,17 @@ fn explained(
 ) -> ServiceError {
     let error = ServiceError::from(rejection);
     let may = |permission| state.check_permission(caller.account, permission).is_ok();
-    let hint = match rejection {
-        Rejection::NoSuchUser | Rejection::AccountDeleted => {
-            let name = to.filter(|_| state.undeleted_account(user).is_some()).unwrap_or(user);
-            return error.with_detail(Some(format!("`{name}`")));
-        }
-        Rejection::BotAccount => "only people are offboarded; transfer or delete a bot instead",
-        Rejection::NotAllowed
-            if to.is_some()
-                && may(Permission::Suspend)
-                && !may(Permission::TransferLeaversBots) =>
-        {
-            "only owners name a successor, and admins can offboard only members and guests"
-        }
-        _ => return error,
+    if matches!(rejection, Rejection::NoSuchUser | Rejection::AccountDeleted) {
+        let name = to.filter(|_| state.undeleted_account(user).is_some()).unwrap_or(user);
+        return error.with_detail(Some(format!("`{name}`")));
+    }
+    let is_admin = may(Permission::Suspend) && !may(Permission::TransferLeaversBots);
+    let hint = if rejection == Rejection::BotAccount {
+        "only people are offboarded; transfer or delete a bot instead"
+    } else if rejection == Rejection::NotAllowed && to.is_some() && is_admin {
+        "only owners name a successor, and admins can offboard only members and guests"
+    } else {
+        return error;
     };
     ServiceError { hint: hint.to_owned(), ..error }
 }
