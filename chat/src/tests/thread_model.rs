@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use crate::{
     Action, MessageAction, MessageId, Posting, ThreadFilter, Window,
-    limits::{LEVEL_9, LEVEL_14, LEVEL_18, PAGE_MAX, REPLIERS_MAX},
+    limits::{LEVEL_9, LEVEL_14, LEVEL_18, LEVEL_19, PAGE_MAX, REPLIERS_MAX},
     mentions::HERE,
     notifications::{Facts, reason},
     push::due::{IndexRange, NotifyLevel},
@@ -210,7 +210,10 @@ impl Model {
             for follower in followers.into_iter().filter(|it| self.members.contains_key(it)) {
                 self.follows.entry((follower, root)).or_insert(end);
             }
-            self.follows.insert((author, root), seq);
+            let marker = self.follows.entry((author, root)).or_insert(end);
+            if world.state.level < LEVEL_19 || *marker >= end {
+                *marker = seq;
+            }
         }
         let everyone = everyone && !thread_only;
         self.messages.push(Message {
@@ -383,7 +386,7 @@ proptest! {
     fn threads_agree_with_the_model(
         steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), step()), 1..250),
         pages in prop::collection::vec((0..150_u64, 1..9_usize), 6),
-        level in prop::sample::select(&[LEVEL_9, LEVEL_18][..]),
+        level in prop::sample::select(&[LEVEL_9, LEVEL_18, LEVEL_19][..]),
     ) {
         let mut world = ops_at(level);
         let mut model = Model { members: PEOPLE.map(|person| (person, 0)).into(), ..Model::default() };

@@ -17,7 +17,7 @@ use crate::{
     conversations::Kind,
     id::{AccountId, ConversationId, MessageId},
     limits,
-    limits::shrinkable,
+    limits::{LEVEL_19, shrinkable},
     messages::history::MessageMeta,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -117,7 +117,11 @@ impl State {
         for account in followers.into_iter().chain([author]) {
             self.begin_follow(account, thread, read_upto);
         }
-        self.advance_thread_marker(author, thread, seq);
+        // A reply may be scheduled, or written further up, so its author need not have seen the latest ones.
+        let follow = self.account_known(author).follows.get(&thread);
+        if self.level < LEVEL_19 || follow.is_some_and(|it| it.read_upto >= read_upto) {
+            self.advance_thread_marker(author, thread, seq);
+        }
     }
 
     /// Follows or unfollows the thread of `message`. Idempotent.
