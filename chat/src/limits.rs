@@ -37,7 +37,7 @@ pub use crate::{
         ACCESS_TOKEN_LIFETIME_US, ACCESS_TOKENS_MAX, SESSION_LIFETIME_US, SESSIONS_MAX,
         TOKENS_PER_SESSION_MAX, devices::DEVICE_BYTES_MAX,
     },
-    team::TEAM_NAME_BYTES_MAX,
+    team::TEAM_NAME_CHARS_MAX,
     threads::{FOLLOWS_MAX, REPLIERS_MAX},
 };
 use crate::{
@@ -412,7 +412,8 @@ pub(crate) fn line(text: &str, bytes_max: usize) -> Result<(), Rejection> {
 /// # Errors
 /// [`Rejection::TeamNameInvalid`].
 pub fn team_name(text: &str) -> Result<(), Rejection> {
-    line(text, TEAM_NAME_BYTES_MAX).map_err(|_invalid| Rejection::TeamNameInvalid)
+    let fits = text.chars().nth(TEAM_NAME_CHARS_MAX).is_none();
+    (fits && line(text, usize::MAX).is_ok()).ok_or(Rejection::TeamNameInvalid)
 }
 
 /// Whether `text` can name a session's device: one short line.

@@ -8,14 +8,16 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits,
+    limits::LEVEL_19,
     outcome::{CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
+    rejection::Rejection,
     state::State,
 };
 
-/// Maximum size of the team's name, in UTF-8.
-pub const TEAM_NAME_BYTES_MAX: usize = 64;
+/// Maximum characters of the team's name. Before [`LEVEL_19`], it is the maximum of its bytes.
+pub const TEAM_NAME_CHARS_MAX: usize = 64;
 
 /// The team's current and former names.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -30,6 +32,8 @@ impl State {
     pub(crate) fn set_team_name(&mut self, entry: Entry, by: AccountId, name: &str) -> ExecResult {
         self.check_permission(by, Permission::RenameTeam)?;
         limits::team_name(name)?;
+        (self.level >= LEVEL_19 || name.len() <= TEAM_NAME_CHARS_MAX)
+            .ok_or(Rejection::TeamNameInvalid)?;
         if self.team_names.current == name {
             return Ok((CommandResponse::SettingChanged, None));
         }

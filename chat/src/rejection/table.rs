@@ -339,7 +339,7 @@ rejections! {
         "the user has no active password-reset link",
         "if the link may have been misused, suspend the user";
     TeamNameInvalid: OutOfBounds, "team_name_invalid",
-        format!("the team name must be one line of at most {} bytes", limits::TEAM_NAME_BYTES_MAX),
+        format!("the team name must be one line of at most {} characters", limits::TEAM_NAME_CHARS_MAX),
         "choose another name";
     SessionRequired: Forbidden, "session_required",
         "an API token can't be used for administration or to manage credentials",
@@ -412,7 +412,7 @@ rejections! {
         "enter the code from your authenticator app, or a recovery code; upgrade chatctl if it does not ask for one";
     SecondFactorInvalid: Unauthenticated, "second_factor_invalid",
         "the code is wrong or was already used",
-        "wait for the next code, and check your device's clock";
+        "a recovery code works only once; with an app, wait for the next code, and check your device's clock";
     SecondFactorLocked: Forbidden, "second_factor_locked",
         "too many wrong codes were entered for this account",
         "wait, or use a recovery code; if you did not enter them, change your password";

@@ -5,7 +5,7 @@ use std::format;
 use crate::{
     Action, Body, CommandResponse, DeviceSignIn, Login, Outcome, Rejection, RequestId, Role,
     SignIn, TeamAction, TokenHash,
-    limits::{AUDIT_MAX, DAY_US, DEVICE_BYTES_MAX, LEVEL_9, TEAM_NAME_BYTES_MAX},
+    limits::{AUDIT_MAX, DAY_US, DEVICE_BYTES_MAX, LEVEL_9, LEVEL_19, TEAM_NAME_CHARS_MAX},
     tests::{
         access_kit::{add_member, assert_round_trip, leave, must, raise},
         kit::{OWNER_TOKEN, World, create, join},
@@ -32,13 +32,26 @@ pub(super) fn login_on(world: &mut World, request: RequestId, device: &str) -> O
 
 #[test]
 fn the_team_name_is_one_short_line() {
-    let (mut world, longest) = (ops(), "x".repeat(TEAM_NAME_BYTES_MAX));
+    let (mut world, longest) = (ops(), "x".repeat(TEAM_NAME_CHARS_MAX));
     must(&mut world, "adam", rename(&longest));
     for invalid in [&*format!("{longest}x"), "a\nb", " a"] {
         assert_eq!(world.act("adam", rename(invalid)).outcome, Err(Rejection::TeamNameInvalid));
     }
     assert_eq!(world.state.team_name(), Some(&*longest));
     assert_eq!(world.act("adam", rename(&longest)).event, None);
+}
+
+#[test]
+fn the_team_name_counts_characters_from_level_19() {
+    let (mut world, longest) = (ops(), "株".repeat(TEAM_NAME_CHARS_MAX));
+    assert_eq!(world.act("adam", rename(&longest)).outcome, Err(Rejection::TeamNameInvalid));
+    raise(&mut world.state, LEVEL_19);
+    must(&mut world, "adam", rename(&longest));
+    assert_eq!(
+        world.act("adam", rename(&format!("{longest}x"))).outcome,
+        Err(Rejection::TeamNameInvalid)
+    );
+    assert_round_trip(&world.state);
 }
 
 #[test]

@@ -13,7 +13,7 @@ use chat::{
         INVITE_LIFETIME_US_MAX, INVITE_LIFETIME_US_MIN, INVITE_USES_MAX, NAME_BYTES_MAX,
         PAGE_DEFAULT, PAGE_MAX, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PREFERENCE_BYTES_MAX,
         PREFERENCE_KEY_BYTES_MAX, RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX,
-        TEAM_NAME_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
+        TEAM_NAME_CHARS_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
     },
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     user_groups::USER_GROUP_MEMBERS_MAX,
@@ -79,8 +79,8 @@ schemas! {
     DisplayName => text(0, DISPLAY_NAME_CHARS_MAX),
     /// The display name of a bot or an imported account. The maximum length is in UTF-8 bytes.
     ShortDisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
-    /// The team's name: a single line, or empty to show the cluster's name. The maximum length is in UTF-8 bytes.
-    TeamName => text(0, TEAM_NAME_BYTES_MAX),
+    /// The team's name: a single line, or empty to show the cluster's name.
+    TeamName => text(0, TEAM_NAME_CHARS_MAX),
     /// A channel's title: a single line in any script, or empty for none. The maximum length is in UTF-8 bytes.
     Title => text(0, TITLE_BYTES_MAX),
     /// A status message: a single line, or empty to clear it. The maximum length is in UTF-8 bytes.

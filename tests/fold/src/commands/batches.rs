@@ -3,7 +3,7 @@
 use chat::{
     Registration, SettingChange, TeamAction,
     batch::{PARTS_MAX, Part},
-    limits::TEAM_NAME_BYTES_MAX,
+    limits::TEAM_NAME_CHARS_MAX,
 };
 
 use super::{Kind, team};
@@ -11,7 +11,7 @@ use crate::draw::Draw;
 
 recipes!(SETTINGS: SettingChange, |d|
     12 => Set(d.variant(team::SETTINGS)),
-    1 => Name(d.text(TEAM_NAME_BYTES_MAX)),
+    1 => Name(d.text(TEAM_NAME_CHARS_MAX)),
     1 => Registration(d.one_of([Registration::Open, Registration::Invite])),
     1 => EraseWithin { within_us: d.duration_us() },
     1 => SsoSignup { enabled: d.maybe(|d| d.one_in(2)), group: d.maybe(|d| d.text(8)) },

@@ -6,7 +6,7 @@ use chat::{
     limits::{
         DISPLAY_NAME_BYTES_MAX, DISPLAY_NAME_CHARS_MAX, GROUP_MAX, INVITE_CHANNELS_MAX,
         INVITE_USES_MAX, PAGE_MAX, PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX,
-        STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX, TOPIC_BYTES_MAX,
+        STATUS_BYTES_MAX, TEAM_NAME_CHARS_MAX, TOPIC_BYTES_MAX,
     },
     link_previews::PreviewScope,
     mentions::HERE,
@@ -90,7 +90,7 @@ recipes!(ACTIONS: TeamAction, |d|
     2 => MakePrivate { channel: d.channel() },
     6 => Undo { id: d.pending_action(), name: d.one_in(3).then(|| d.name()) },
     1 => Discard { id: d.pending_action(), password_generation: d.generation() },
-    1 => SetTeamName { name: d.text(TEAM_NAME_BYTES_MAX) },
+    1 => SetTeamName { name: d.text(TEAM_NAME_CHARS_MAX) },
     1 => DropSecrets { keep: d.sealed(0).key },
     2 => AcceptInvite { token_hash: d.invite_token() },
     1 => Offboard { user: d.user(), to: d.one_in(3).then(|| d.username()) },

@@ -34,7 +34,7 @@ impl Provisioning {
 
 #[cfg(test)]
 mod tests {
-    use chat::limits::{NAME_BYTES_MAX, TEAM_NAME_BYTES_MAX};
+    use chat::limits::{NAME_BYTES_MAX, TEAM_NAME_CHARS_MAX};
 
     use super::*;
 
@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn the_longest_names_fit_in_a_square_qr_code() {
-        let (team, username) = ("&".repeat(TEAM_NAME_BYTES_MAX), "a".repeat(NAME_BYTES_MAX));
+        let (team, username) =
+            ("\u{20bb7}".repeat(TEAM_NAME_CHARS_MAX), "a".repeat(NAME_BYTES_MAX));
         let Provisioning { qr, .. } = Provisioning::new(SEED, &team, &username);
         assert!(qr.iter().all(|row| row.len() == qr.len()));
         assert!(qr[0].starts_with("11111110") && qr[0].ends_with("01111111"));
