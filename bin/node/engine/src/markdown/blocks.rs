@@ -27,11 +27,30 @@ pub(super) fn parse(text: &str) -> Option<Vec<Node>> {
     let (mut nodes, mut rest) = (Vec::new(), text);
     while let Some((before, block, after)) = next_code_block(rest) {
         parse_prose(before, &mut nodes)?;
+        let is_indented = block.children[0].text.starts_with(' ');
         nodes.push(block);
-        rest = after;
+        rest = if is_indented { parse_nested_items(after, &mut nodes)? } else { after };
     }
     parse_prose(rest, &mut nodes)?;
     Some(nodes)
+}
+
+/// Parses the nested items after a code block in a list, and returns the rest. Without their parent, their indentation
+/// would make them plain lines.
+fn parse_nested_items<'a>(mut text: &'a str, nodes: &mut Vec<Node>) -> Option<&'a str> {
+    while let Some(lines) = text.strip_prefix('\n').filter(|lines| lines.starts_with("    ")) {
+        let (indentation, item) = text.split_at(1 + run_length(lines, ' '));
+        // A fence is left to the caller.
+        let (item, after) = item.split_at(item.find(['\n', '`', '~']).unwrap_or(item.len()));
+        if item_marker(item).is_none() || after.starts_with(['`', '~']) {
+            break;
+        }
+        (nodes.len() < NODES_MAX).then_some(())?;
+        append(nodes, Kind::Markup, indentation);
+        parse_group(item, Group::List, nodes)?;
+        text = after;
+    }
+    Some(text)
 }
 
 /// Splits the text around its first fenced code block. A fence may open or close in the middle of a line.
@@ -76,13 +95,36 @@ fn next_code_block(text: &str) -> Option<(&str, Node, &str)> {
         // Any other word after the fence is the first line of the code, so it is not hidden.
         let (info, code) =
             code.split_at(if has_info_line { code.find('\n').map_or(0, |at| at + 1) } else { 0 });
-        let (code, line_end) = code.split_at(code.strip_suffix('\n').unwrap_or(code).len());
-        let mut children = vec![Node::leaf(Kind::Markup, &[run, info].concat())];
-        append(&mut children, Kind::Text, code);
-        append(&mut children, Kind::Markup, &[line_end, closing].concat());
+        let margin = if info.is_empty() { "" } else { margin(before, code) };
+        let mut children = vec![Node::leaf(Kind::Markup, &[margin, run, info].concat())];
+        append_code(&mut children, code, margin);
+        append(&mut children, Kind::Markup, closing);
         let block = Node::parent(Kind::CodeBlock, children).with_value(language);
-        return Some((before, block, body.get(end..)?));
+        return Some((before.strip_suffix(margin)?, block, body.get(end..)?));
     }
+}
+
+/// Returns the indentation and the quote markers before a fence, if every line of its code begins with them too.
+fn margin<'a>(before: &'a str, code: &str) -> &'a str {
+    let (earlier, margin) = before.split_at(before.trim_end_matches([' ', '>']).len());
+    let has_margin = |line: &str| line.starts_with(margin) || line.trim_end() == margin.trim_end();
+    let begins_line = earlier.is_empty() || earlier.ends_with('\n');
+    if begins_line && margin.ends_with(' ') && code.lines().all(has_margin) { margin } else { "" }
+}
+
+/// Appends the lines of a code block. Their margins are markup, and so is the last line break.
+fn append_code(children: &mut Vec<Node>, code: &str, margin: &str) {
+    let last_line = code.rfind('\n').map_or(0, |at| at + 1);
+    let has_fence_line = code.get(last_line..).is_some_and(|line| margin.starts_with(line));
+    let (code, end) =
+        code.split_at(if has_fence_line { last_line.saturating_sub(1) } else { code.len() });
+    for line in code.split_inclusive('\n') {
+        let shared = line.bytes().zip(margin.bytes()).take_while(|(one, other)| one == other);
+        let (start, text) = line.split_at(shared.count());
+        append(children, Kind::Markup, start);
+        append(children, Kind::Text, text);
+    }
+    append(children, Kind::Markup, end);
 }
 
 /// Returns the start and end of the first run of `sign` whose length fits. Another character as `stop` ends the search.

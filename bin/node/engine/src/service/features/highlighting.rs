@@ -43,7 +43,8 @@ impl RequestContext {
 }
 
 fn tokens(block: &Node, deadline: Instant) -> Vec<Token> {
-    let code = block.children.iter().find(|node| node.kind == Kind::Text);
+    let lines = block.children.iter().filter(|node| node.kind == Kind::Text);
+    let code: String = lines.map(|node| node.text.as_str()).collect();
     let language = block.value.as_deref().unwrap_or_default();
-    markdown::highlight(code.map_or("", |code| &code.text), language, deadline)
+    markdown::highlight(&code, language, deadline)
 }
