@@ -98,6 +98,9 @@ async fn threads_survive_a_failover_a_restart_and_a_restore() {
     cli.stdout("ann", &["thread", "unread", &root]);
     assert!(cli.stdout("ann", &["threads", "--unread"]).contains(&root));
     cli.stdout("ann", &["thread", "read", &root]);
+    let alone = cli.json("ann", &["send", "@ann", "a note"]);
+    let refused = cli.run("ann", &["thread", "unread", alone[0]["id"].as_str().unwrap()]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("nobody else has replied"));
     let key = Uuid::now_v7().to_string();
     let reply =
         ["send", "#ops", "@ann two", "--reply-to", &root, "--thread-only", "--request-id", &key];

@@ -7,7 +7,7 @@ use comfy_table::{Table, presets};
 use serde_json::json;
 
 use crate::{
-    ClientError, PAGE_ITEMS_MAX,
+    ClientError, HistoryQuery, PAGE_ITEMS_MAX,
     app::{App, all_pages},
     command::{
         inbox::{conversations_until, display_label, excerpt},
@@ -79,7 +79,25 @@ async fn mark_read(app: &App, id: u64, upto: Option<u64>) -> Result<(), ClientEr
 }
 
 async fn mark_unread(app: &App, id: u64) -> Result<(), ClientError> {
-    app.client()?.mark_thread_unread(id).await.map_err(|error| with_message_id(id, error))?;
+    let client = app.client()?;
+    let message = client.message(id).await.map_err(|error| with_message_id(id, error))?;
+    let (to, me) = (message.conversation.parse()?, app.username().await?);
+    let mut after = message.seq - 1;
+    loop {
+        let query = HistoryQuery { after: Some(after), ..HistoryQuery::default() };
+        let page = client.thread(&to, message.seq, query).await?;
+        if page.items.iter().any(|it| it.thread.is_some() && it.author != me && !it.deleted) {
+            break;
+        }
+        let last = page.items.last().filter(|_| page.more_after).map(|it| it.seq);
+        after = last.ok_or_else(|| {
+            let cause = format!(
+                "nobody else has replied from {id} on, and your own replies are never unread"
+            );
+            ClientError::usage_hint(cause, format!("to come back to it, run `chatctl save {id}`"))
+        })?;
+    }
+    client.mark_thread_unread(id).await.map_err(|error| with_message_id(id, error))?;
     app.output.done(
         &json!({"id": id.to_string(), "read": false}),
         &format!("marked the thread as unread from {id}"),
