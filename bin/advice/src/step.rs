@@ -216,7 +216,7 @@ impl fmt::Display for Step {
             }
             Action::Start => {
                 let it = if self.on.is_one() { "it" } else { "one" };
-                write!(f, "start {node}, and if {it} stops again, read its last error")
+                write!(f, "start {node}, and if {it} stops again, read the last error in its log")
             }
             Action::Stop => write!(f, "stop {node}"),
             Action::Wait(reason) => write!(f, "wait: {reason}"),

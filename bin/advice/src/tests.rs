@@ -13,7 +13,7 @@ fn site(dir: &str) -> Site {
 fn a_node_is_started_before_its_data_is_given_up() {
     assert_eq!(
         site(PACKAGED_DIR).node_down(3, None).to_string(),
-        "Start node 3, and if it stops again, read its last error. If the host of node 3 is lost, run `sudo holdfast \
+        "Start node 3, and if it stops again, read the last error in its log. If the host of node 3 is lost, run `sudo holdfast \
          invite HOST --replace` on the host of a running node, with the address of node 3 as HOST, which gives up the old data \
          of node 3. Then run `sudo holdfast join` on the new host."
     );

@@ -118,7 +118,7 @@ fn action(text: &str) -> Option<(Action, On)> {
         (
             Action::Start,
             about("start ", ", and if ")
-                .filter(|_| text.ends_with(" stops again, read its last error")),
+                .filter(|_| text.ends_with(" stops again, read the last error in its log")),
         ),
         (Action::PutBack, about("stop ", ", put that directory back, and start it")),
         (Action::Stop, text.strip_prefix("stop ").and_then(subject)),

@@ -170,6 +170,7 @@ pub const PARSERS: &[Parser] = &[
     query::<api::tokens::IdPaging>("IdPaging"),
     query::<api::audit::AuditQuery>("AuditQuery"),
     query::<api::offboarding::Successor>("SuccessorQuery"),
+    query::<api::team::SetupQuery>("SetupQuery"),
     query::<api::import::ImportedQuery>("ImportedQuery"),
     parser(RequestPart::Query, "SearchQuery", |bytes| {
         no_action(Search::from(read_query::<api::search::SearchQuery>(bytes)?).check())

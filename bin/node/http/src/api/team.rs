@@ -13,8 +13,7 @@ use crate::schema;
 use crate::{
     auth::bearer_text,
     error::ApiError,
-    request::{Body, Key, Params},
-    wire::EmptyQuery,
+    request::{Body, Key, Params, Remote},
 };
 
 super::table! {
@@ -22,7 +21,7 @@ super::table! {
     ///
     /// With an invite as the bearer token, the response also names the team and the inviter.
     get "/v1/setup" => setup {
-        tag = "account", security(()),
+        tag = "account", security(()), params(SetupQuery),
         responses((status = 200, description = "The setup status", body = Setup)),
     }
 
@@ -39,11 +38,19 @@ super::table! {
 async fn setup(
     call: RequestContext,
     headers: HeaderMap,
-    _: Params<EmptyQuery>,
+    Remote(address): Remote,
+    Params(SetupQuery { link }): Params<SetupQuery>,
 ) -> Result<Json<Setup>, ApiError> {
     let setup = call.setup().await?;
-    let invitation = bearer_text(&headers).ok().flatten().and_then(|token| call.invitation(token));
+    let token = bearer_text(&headers).ok().flatten();
+    let check = |kind| match kind {
+        LinkKind::Invite => call.check_invite(address, token.unwrap_or_default()),
+        LinkKind::Reset => call.check_reset_link(address, token.unwrap_or_default()),
+    };
+    let link_works = link.map(check).transpose()?;
+    let invitation = token.and_then(|token| call.invitation(token));
     Ok(Json(Setup {
+        link_works,
         invitation: invitation.map(|it| Invitation {
             team: it.team,
             inviter: it.inviter,
@@ -69,6 +76,25 @@ async fn accept_invite(
     Ok(Json(AcceptedInvite { role: accepted.role.as_str(), channels: accepted.channels }))
 }
 
+/// The query of the setup status.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetupQuery {
+    /// Check the bearer token as this kind of link. One that does not work counts as a failed registration.
+    #[cfg_attr(test, param(inline))]
+    link: Option<LinkKind>,
+}
+
+/// `reset` includes the links that claim or rescue an account.
+#[derive(Clone, Copy, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+enum LinkKind {
+    Invite,
+    Reset,
+}
+
 /// The team's setup status.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -90,6 +116,9 @@ pub(crate) struct Setup {
     /// Present if the bearer token is an invite that can still be used.
     #[serde(skip_serializing_if = "Option::is_none")]
     invitation: Option<Invitation>,
+    /// The result of the check that `link` asks for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link_works: Option<bool>,
 }
 
 /// The origin of an invite.

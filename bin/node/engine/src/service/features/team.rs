@@ -1,5 +1,7 @@
 //! Setting up and joining a team: its public status, and invites for existing accounts.
 
+use std::net::IpAddr;
+
 use chat::{Registration, RequestId, Role, TeamAction, guests::GuestTerms};
 
 use super::link::extract_token;
@@ -71,6 +73,37 @@ impl RequestContext {
             let inviter = state.display_name(by).or_else(|| state.name(by))?;
             Some(Invitation { team: state.team_name().map(str::to_owned), inviter, guest })
         })
+    }
+
+    /// Whether an invite can still be used. In a team without an owner, any token may be the owner's.
+    ///
+    /// # Errors
+    /// Too many registrations from this address have failed.
+    pub fn check_invite(&self, from: IpAddr, token: &str) -> Result<bool, ServiceError> {
+        let (hash, now_us) = (token_hash(token), self.service.clock_us());
+        self.check_link(from, |state| state.inviter(&hash, now_us).is_some() || !state.has_owner())
+    }
+
+    /// Whether a link that sets a password can still be used.
+    ///
+    /// # Errors
+    /// The same as for an invite.
+    pub fn check_reset_link(&self, from: IpAddr, token: &str) -> Result<bool, ServiceError> {
+        let (hash, now_us) = (token_hash(token), self.service.clock_us());
+        self.check_link(from, |state| state.reset_link(&hash, now_us).is_some())
+    }
+
+    fn check_link(
+        &self,
+        from: IpAddr,
+        check: impl Fn(&chat::State) -> bool,
+    ) -> Result<bool, ServiceError> {
+        let attempt = self.service.shared.login_throttle.registration(from)?;
+        let works = self.read_untracked(check);
+        if !works {
+            attempt.failed();
+        }
+        Ok(works)
     }
 
     /// Returns the team's name, if set.
