@@ -30,6 +30,16 @@ async fn no_width_panel_or_route_loses_the_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sending_reloads_and_links_keep_unread_messages_and_the_place() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "daily_use", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forms_keep_the_changes_of_other_devices_and_show_their_results() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "forms", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_message_box_acts_on_the_right_thing() {
     run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "message_box", Value::Null).await;
 }

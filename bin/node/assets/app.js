@@ -23,6 +23,7 @@ import { Highlights } from './formatting/highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
 import { readMarker } from './connection/known_index.js';
+import { followOwnAddress, resolveMessageLink } from './navigation/links.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
 import { MessagePreviews } from './messages/message_links.js';
@@ -220,10 +221,11 @@ export class App {
     this.follow();
     this.attention.start();
     this.drafts.watch((keys) => (this.dispatch({ type: 'drafts', keys }), this.tell()));
-    window.addEventListener('hashchange', () => this.follow());
+    window.addEventListener('hashchange', () => this.follow(true));
+    document.addEventListener('click', (event) => followOwnAddress(this, event));
     document.addEventListener('visibilitychange', () => this.wake());
     window.addEventListener('online', () => this.live.renew());
-    window.addEventListener('offline', () => this.tell());
+    window.addEventListener('offline', () => (this.snapshots.write(true), this.tell()));
     this.signingOut.watch();
     await this.snapshots.start();
     if (await this.auth.finishSsoLogin()) return;
@@ -238,9 +240,10 @@ export class App {
     this.follow();
   }
 
-  /** A link is for who is not signed in, except the owner link. */
+  /** Handles a link that a signed-in user has opened. Only an invite and the owner link are of use to them. */
   refuseTicket() {
     if (this.ticket?.kind === 'setup') this.entry.redeem(this.ticket);
+    else if (this.ticket?.kind === 'invite') this.entry.offer(this.ticket);
     else if (this.ticket !== null) this.toast(t('ticket.already', { name: this.store.me?.name }));
     this.useTicket();
   }
@@ -344,6 +347,7 @@ export class App {
   // ---- connection ----------------------------------------------------------------------------
 
   connection(state) {
+    if (state !== 'connected') this.snapshots.write(true);
     this.is_connected = state === 'connected';
     this.was_connected ||= this.is_connected;
     if (this.is_connected) {
@@ -487,6 +491,7 @@ export class App {
     this.email.wake();
     // A change of the team's retention has no frame.
     if (this.team.is_mine) this.pending.load();
+    this.team.settings_version += 1;
     this.live.check();
     this.live.again();
     this.pulse.ask();
@@ -495,12 +500,18 @@ export class App {
 
   // ---- conversations -------------------------------------------------------------------------
 
-  follow() {
+  /** @param {boolean} [is_from_page] whether the user has come from another address of this page */
+  follow(is_from_page = false) {
     this.ticket = ticketOf(location.hash) ?? this.ticket;
-    this.route = routeOf(location.hash);
+    // The notice may be about an earlier link.
+    if (is_from_page && ticketOf(location.hash)) this.notice = '';
+    const route = routeOf(location.hash);
+    // The view stays until the message is known to be readable.
+    if (route.message && is_from_page && this.has_session) return void resolveMessageLink(this, route.message, true);
+    this.route = route;
     if (this.team.is_guest && MEMBER_VIEWS.includes(this.route.view)) return this.entry.replace('#/');
     if (this.ticket !== null && this.screen === 'main') this.refuseTicket();
-    if (this.route.message && this.screen === 'main') this.talk.go(this.route.message);
+    if (this.route.message && this.screen === 'main') resolveMessageLink(this, this.route.message, false);
     this.entry.navigated();
     this.previews.navigated();
     this.tell();

@@ -3,7 +3,8 @@
 //
 // A draft's key is a conversation's label, with `/SEQ` for a thread. `KEY|reply` holds the id of the message being
 // answered, `KEY|edit` an unfinished edit, `KEY|saving` an edit that no node has confirmed, and `LABEL|id` the
-// conversation's id, which reveals a missed rename. While a channel's new name is unknown, its label is `?ID`.
+// conversation's id, which reveals a missed rename. `KEY|also` is set if a reply goes to the conversation too.
+// While a channel's new name is unknown, its label is `?ID`.
 
 const KEPT = 'holdfast-drafts';
 const WAIT_MS = 300;
@@ -77,7 +78,7 @@ export class Drafts extends Map {
 
   /** The conversations that have a draft. @returns {Set<string>} */
   labels() {
-    return new Set([...this.keys()].filter((key) => !key.endsWith('|id')).map(labelOf));
+    return new Set([...this.keys()].filter((key) => !/\|(id|also)$/.test(key)).map(labelOf));
   }
 
   /** @param {string} label */

@@ -6,6 +6,7 @@ import { watchDate } from './time/midnight.js';
 import { pollUnjoinedChannel } from './channels/unjoined.js';
 import { closePanelsOnBack } from './navigation/back.js';
 import { noticeSurvivedFailures } from './cluster/failure_notice.js';
+import { prepareSound } from './notifications/sound.js';
 import { Page } from './view/page.js';
 import { applyTheme } from './account/theme.js';
 import { followVisualViewport } from './ui/viewport.js';
@@ -27,6 +28,7 @@ noticeSurvivedFailures(app);
 pollUnjoinedChannel(app);
 closePanelsOnBack(app);
 followVisualViewport();
+prepareSound();
 watchDate(() => (app.dispatch({ type: 'new_day' }), app.tell()));
 app.push.startAfterFirstRender();
 // These are the newest browser features that the web client needs. Without them, uploads would hang and no menu would open.

@@ -57,6 +57,12 @@ export function standing(cluster) {
   return t('state.clocks', { time: until.toLocaleString(locale(), { dateStyle: 'medium', timeStyle: 'short' }) });
 }
 
+/** The sentence that names the nodes which are down, if there are any. */
+export function unreachable(cluster) {
+  const down = cluster.nodes.filter((one) => !one.reachable).map((one) => one.id);
+  return down.length === 0 ? '' : `${t('cluster.down', { nodes: nodes(down) })} `;
+}
+
 function nodes(ids, several = 'nodes.and') {
   const last = ids[ids.length - 1];
   return ids.length === 1 ? t('nodes.one', { id: last }) : t(several, { first: ids.slice(0, -1).join(', '), last });

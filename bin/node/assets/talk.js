@@ -2,7 +2,6 @@
 
 import { Faces } from './faces.js';
 import { loadPages } from './connection/pagination.js';
-import { placeOf } from './route.js';
 import { Thread } from './thread.js';
 import { t } from './words.js';
 
@@ -28,6 +27,7 @@ export class Talk {
   /** Reacts to a message, or takes it back: shown at once, and undone if the nodes refuse. */
   async react({ id, conversation, seq, reactions }, emoji) {
     const { app } = this;
+    if (app.snapshots.shown || (!navigator.onLine && !app.is_connected)) return app.toast(t('snapshot.offline'));
     const user = app.store.me?.name ?? '';
     const given = !reactions?.[emoji]?.includes(user);
     const show = (is_given) => (app.store.cache.receive({ type: 'reaction', conversation, seq, user, emoji, given: is_given }), app.tell());
@@ -122,15 +122,5 @@ export class Talk {
     // `onMember` handles the thread whose own conversation was joined or left.
     if (is_outdated && type !== 'member') this.thread?.missed();
     if (type === 'ready' && this.thread?.is_loaded === false) this.app.histories.openThread(this.thread);
-  }
-
-  /** Goes to a message, wherever it is. @param {string} id */
-  async go(id) {
-    try {
-      location.replace(placeOf(await this.app.get(`/v1/messages/${id}`)));
-    } catch (error) {
-      this.app.toast(error.status === 404 ? t('message.nowhere') : error);
-      location.replace('#/');
-    }
   }
 }

@@ -28,6 +28,8 @@ export class Team {
     this.legal_hold = false;
     /** Counts the changes of the user's own account. */
     this.own_version = 0;
+    /** Increases whenever the team's settings may have changed. */
+    this.settings_version = 0;
   }
 
   get name() {

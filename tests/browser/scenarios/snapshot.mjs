@@ -38,6 +38,7 @@ export async function play(stage) {
   await tunnel(team);
   await removals(team);
   await unusable(team);
+  await slowDevice(team);
   await signOutOffline(team);
   await endedSession(team);
   await forbidden(team);
@@ -157,6 +158,27 @@ async function unusable({ ann, has }) {
     await goOnline(ann);
     await eventually("it is written again", () => has("corrected"));
   }
+}
+
+/** The snapshot has the last message before the network dropped, and is shown however late it is read. */
+async function slowDevice({ ann, has }) {
+  await ann.say("the last words");
+  await ann.seesSent("the last words");
+  await ann.page.context().setOffline(true);
+  await eventually("it is written", () => has("the last words"));
+  await ann.page.addInitScript(() => {
+    if (!location.search.includes("slow")) return;
+    const { set } = Object.getOwnPropertyDescriptor(IDBTransaction.prototype, "oncomplete");
+    Object.defineProperty(IDBTransaction.prototype, "oncomplete", {
+      set(listener) {
+        set.call(this, this.db.name === "holdfast-snapshot" ? () => setTimeout(listener, 1_500) : listener);
+      },
+    });
+  });
+  await startOffline(ann, "?slow#/c/general");
+  await ann.sees("the last words");
+  await startOffline(ann, "#/c/general");
+  await goOnline(ann);
 }
 
 /** It takes effect at once in all tabs, survives a reload, and ends the session later. */

@@ -68,10 +68,11 @@ async function comes(stage, hash, name, node) {
   return someone;
 }
 
-/** A user who opens an invitation while signed in is told so. */
+/** A user who opens an invitation while signed in is asked first. */
 async function isInAlready(ann, hash) {
   await ann.page.evaluate((link) => (location.hash = link), hash);
-  await ann.at("toast").getByText("You are already signed in as ann").waitFor();
+  await ann.at("confirm-dialog").getByText("You are signed in as ann").waitFor();
+  await ann.page.keyboard.press("Escape");
   assert.ok(!ann.page.url().includes("invite="));
 }
 

@@ -28,7 +28,7 @@ export async function play(stage) {
   await openTeamSettings(ann);
   await ann.at("policy-require_second_factor").click();
   await ann.confirm();
-  await seesError(ann, "sign-in-policy-error", "enrollment_required");
+  await seesError(ann, "policy-require_second_factor-error", "enrollment_required");
 
   const { app, codes } = await setUp(ann, password);
   await signInWithCode(ann, password, app);

@@ -34,6 +34,7 @@ export async function play(stage) {
   await threads(ann, ben);
   await catchingUp(ann, account, ben);
   await media(ann);
+  await call(ann, ben);
   await outage(stage, ann, ben);
   await failover(stage, ann, ben);
   await ann.watch();
@@ -114,6 +115,22 @@ async function media(ann) {
       ann.evaluate((kind) => document.querySelector(kind)?.currentTime > 0, kind),
     );
   }
+}
+
+/** The call arrives long after the last gesture, when WebKit would start no new audio context. */
+async function call(ann, ben) {
+  await ben.must("PATCH", "/v1/admin/settings", { call_url: "https://meet.invalid/{room}" });
+  await ann.evaluate(() => {
+    const { start } = OscillatorNode.prototype;
+    OscillatorNode.prototype.start = function (time) {
+      this.onended = () => (globalThis.hasSounded = true);
+      start.call(this, time);
+    };
+  });
+  await eventually("the gesture is over", () => ann.evaluate(() => !navigator.userActivation.isActive));
+  await ben.send("@ann", `https://meet.invalid/${"0f".repeat(16)}`);
+  await eventually("it rings", () => ann.evaluate(() => globalThis.hasSounded === true));
+  await ann.click(testId("call-decline"));
 }
 
 async function catchingUp(ann, account, ben) {

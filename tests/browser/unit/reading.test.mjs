@@ -1,11 +1,10 @@
-// What advances a read marker, the pages of a thread, and the places that Back returns to.
+// What advances a read marker, and the pages of a thread.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { hasUnreadBefore, seenAfter } from "../../../bin/node/assets/unread/reading.js";
 import { ARRIVED_MAX, Thread } from "../../../bin/node/assets/thread.js";
-import { VISITS_MAX, Visits } from "../../../bin/node/assets/messages/visits.js";
 
 const messages = (...seqs) => seqs.map((seq) => ({ seq, conversation: "#a", thread: 1 }));
 const page = (...seqs) => ({ items: messages(...seqs), more_before: false, more_after: false });
@@ -48,14 +47,4 @@ test("if too many replies overtake a page, the rest is loaded", () => {
   for (let seq = 2; seq <= ARRIVED_MAX + 2; seq += 1) thread.add(...messages(seq));
   thread.history(page(1), "fresh");
   assert.deepEqual([seqs(thread), thread.more_after], [[1], true]);
-});
-
-test("the places of the latest history entries are kept", () => {
-  const visits = new Visits();
-  const enter = (visit) => ((globalThis.history = { state: { visit } }), visits.enter("#a"));
-  for (let visit = 1; visit <= VISITS_MAX + 1; visit += 1) {
-    enter(visit);
-    visits.record({ seq: visit, at: 0 });
-  }
-  assert.deepEqual([enter(1), enter(2)], [undefined, { seq: 2, at: 0 }]);
 });

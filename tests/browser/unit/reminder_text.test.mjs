@@ -48,6 +48,7 @@ test("an unclear time is not guessed", () => {
   for (const typed of [
     "tea",
     "in 2 months tea",
+    "check build 2.1.",
     "tomorrow at 5 tea",
     "at 25:00 tea",
     "at 3:30 tea",

@@ -83,6 +83,14 @@ test("a call rings once, until it is 45 seconds old", async (context) => {
   assert.deepEqual([ringing.call, await rings(late), listeners.size], [null, false, 0]);
 });
 
+test("a call rings on after a later one has been answered", async (context) => {
+  const { ringing, listeners, message, rings } = start(context);
+  const [first, second] = [message(), message({ author: "cleo", conversation: "@cleo" })];
+  assert.deepEqual([await rings(first), await rings(second), ringing.call.message], [true, true, second]);
+  for (const listener of [...listeners]) listener({ type: "preference", key: "call-answered", value: second.id });
+  assert.equal(ringing.call.message, first);
+});
+
 test("a clock that stood still during sleep is corrected before a call rings", async (context) => {
   const { app, listeners, message, rings } = start(context);
   app.get = async () => (context.mock.timers.tick(RING_MS), { items: {} });

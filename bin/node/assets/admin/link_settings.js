@@ -3,17 +3,15 @@
 import { h, set, show } from '../dom.js';
 import { t } from '../words.js';
 import { input } from '../ui/forms.js';
+import { LiveForm, textField } from '../ui/live_form.js';
 
 export class LinkSettings {
-  /** @param {import('../app.js').App} app @param {(settings: object) => unknown} save */
+  /** @param {import('../app.js').App} app @param {(settings: object) => Promise<unknown>} save */
   constructor(app, save) {
     this.app = app;
     const options = ['off', 'public', 'all'].map((value) => h('option', { value }, t(`previews.${value}`)));
-    this.scope = h(
-      'select',
-      { 'data-testid': 'link-previews', onchange: () => save({ link_previews: this.scope.value }) },
-      ...options,
-    );
+    this.scope = h('select', { 'data-testid': 'link-previews' }, ...options);
+    this.previews = new LiveForm('link-previews', { link_previews: textField(this.scope) }, save);
     this.url = input('call_url', {
       id: 'call-url',
       type: 'url',
@@ -21,9 +19,8 @@ export class LinkSettings {
       pattern: '.*\\{room\\}.*',
       'data-testid': 'call-url',
     });
-    const onsubmit = (/** @type {Event} */ event) => (
-      event.preventDefault(),
-      save({ call_url: this.url.value.trim() })
+    this.calls = new LiveForm('call-url', { url: textField(this.url) }, ({ url }) =>
+      save({ call_url: String(url).trim() }),
     );
     const about = (/** @type {string} */ title, /** @type {string} */ text) => [
       h('b', {}, title),
@@ -33,14 +30,14 @@ export class LinkSettings {
       'div',
       { class: 'stack', hidden: true },
       h(
-        'label',
-        { class: 'panel choice' },
-        h('span', {}, ...about(t('previews.title'), t('previews.text'))),
-        this.scope,
+        'div',
+        { class: 'panel setting', ...this.previews.onChange },
+        h('label', { class: 'choice' }, h('span', {}, ...about(t('previews.title'), t('previews.text'))), this.scope),
+        this.previews.result,
       ),
       h(
         'form',
-        { class: 'panel', onsubmit },
+        { class: 'panel', ...this.calls.onSubmit },
         h(
           'label',
           { for: 'call-url', class: 'card-text' },
@@ -52,6 +49,7 @@ export class LinkSettings {
           this.url,
           h('button', { type: 'submit', 'data-testid': 'call-url-save' }, t('channel.save')),
         ),
+        this.calls.result,
       ),
     );
   }
@@ -59,8 +57,8 @@ export class LinkSettings {
   /** @param {{link_previews?: string, call_url?: string}} settings they are absent until every node supports them */
   draw({ link_previews, call_url = '' }) {
     show(this.element, link_previews !== undefined);
-    this.scope.value = link_previews;
+    this.previews.draw({ link_previews: link_previews ?? 'off' });
     set(this.scope, 'disabled', this.app.team.role !== 'owner');
-    if (document.activeElement !== this.url) this.url.value = call_url;
+    this.calls.draw({ url: call_url });
   }
 }

@@ -2,8 +2,9 @@
 
 import { h, show } from '../dom.js';
 import { t } from '../words.js';
-import { confirm, tellError } from '../view/dialogs.js';
+import { confirm } from '../view/dialogs.js';
 import { field, input, select } from '../ui/forms.js';
+import { LiveForm, checkField, textField } from '../ui/live_form.js';
 import { affectedPeople } from './problems.js';
 import { RelayPanel } from '../email/relay.js';
 
@@ -16,17 +17,14 @@ const SIGNUP_RULES = ['off', 'everyone', 'group'];
 const GROUP_CHARS_MAX = 256;
 
 export class Policies {
-  /** @param {import('../app.js').App} app */
-  constructor(app) {
+  /** @param {import('../app.js').App} app @param {(settings: Settings) => Promise<unknown>} save */
+  constructor(app, save) {
     this.app = app;
+    this.save = save;
     /** @type {Settings} */
     this.settings = {};
-    /** @type {Map<Switch, HTMLInputElement>} */
+    /** @type {Map<Switch, LiveForm>} */
     this.switches = new Map();
-    this.signInError = h('p', { class: 'error', role: 'alert', 'data-testid': 'sign-in-policy-error' });
-    this.pushError = h('p', { class: 'error', role: 'alert', 'data-testid': 'push-policy-error' });
-    this.emailError = h('p', { class: 'error', role: 'alert', 'data-testid': 'email-policy-error' });
-    this.devicesError = h('p', { class: 'error', role: 'alert' });
     this.relay = new RelayPanel(app);
     this.noProvider = h('p', { class: 'muted' }, t('policy.no_provider'));
     this.rule = select(
@@ -36,51 +34,30 @@ export class Policies {
     this.rule.addEventListener('change', () => this.showGroup());
     this.group = input('sso_group', { maxlength: GROUP_CHARS_MAX });
     this.groupField = field(t('policy.group'), this.group, t('policy.group.text'));
-    this.saved = h('small', { class: 'done', role: 'status', 'data-testid': 'sso-signup-saved' });
-    // Rule and group are saved together, so that nobody outside the group can sign up in between.
-    const save = h(
-      'div',
-      { class: 'acts' },
-      h('button', { type: 'submit', 'data-testid': 'sso-signup-save' }, t('channel.save')),
-      this.saved,
-    );
-    const listeners = {
-      onsubmit: (/** @type {Event} */ event) => this.saveSignup(event),
-      oninput: () => this.saved.replaceChildren(),
-    };
+    const fields = { rule: textField(this.rule), group: textField(this.group) };
+    this.signupForm = new LiveForm('sso-signup', fields, () => this.saveSignup());
     this.signup = h(
       'form',
-      listeners,
+      this.signupForm.onSubmit,
       field(t('policy.signup'), this.rule, t('policy.signup.text')),
       this.groupField,
-      save,
+      h('div', { class: 'acts' }, h('button', { type: 'submit', 'data-testid': 'sso-signup-save' }, t('channel.save'))),
+      this.signupForm.result,
     );
-    this.passwordLogin = this.addSwitch('password_login', this.signInError);
+    this.passwordLogin = this.addSwitch('password_login');
     const panel = (/** @type {string} */ title, /** @type {HTMLElement[]} */ ...content) =>
       h('fieldset', { class: 'panel ways policies' }, h('legend', {}, title), ...content);
-    this.email = panel(
-      t('policy.mail'),
-      this.addSwitch('email', this.emailError),
-      this.addSwitch('email_text', this.emailError),
-      this.emailError,
-    );
-    this.devices = panel(t('policy.devices'), this.addSwitch('device_snapshots', this.devicesError), this.devicesError);
+    this.email = panel(t('policy.mail'), this.addSwitch('email'), this.addSwitch('email_text'));
     this.panels = [
       panel(
         t('policy.sign_in'),
-        this.addSwitch('require_second_factor', this.signInError),
+        this.addSwitch('require_second_factor'),
         this.passwordLogin,
         this.signup,
         this.noProvider,
-        this.signInError,
       ),
-      panel(
-        t('policy.notifications'),
-        this.addSwitch('push', this.pushError),
-        this.addSwitch('push_text', this.pushError),
-        this.pushError,
-      ),
-      this.devices,
+      panel(t('policy.notifications'), this.addSwitch('push'), this.addSwitch('push_text')),
+      panel(t('policy.devices'), this.addSwitch('device_snapshots')),
       this.email,
     ];
     this.element = h(
@@ -91,41 +68,35 @@ export class Policies {
     );
   }
 
-  /**
-   * @param {Switch} key
-   * @param {HTMLElement} error
-   */
-  addSwitch(key, error) {
-    const onchange = async () => {
-      const { checked } = box;
-      const affected =
-        RISKY[key] === checked
-          ? await affectedPeople(this.app, key === 'password_login' ? 'password_only' : 'no_second_factor')
-          : '';
-      const isMeant =
-        RISKY[key] !== checked ||
-        (await confirm({
-          title: t(`policy.${key}.ask`),
-          text: [t(`policy.${key}.warning`), affected].join(' ').trim(),
-          act: t(`policy.${key}.act`),
-        }));
-      if (isMeant) await this.save({ [key]: checked }, error);
-      else box.checked = !checked;
-    };
-    const box = h('input', { type: 'checkbox', 'data-testid': `policy-${key}`, onchange });
-    this.switches.set(key, box);
-    return h(
-      'label',
-      { class: 'check' },
-      box,
-      h('span', {}, h('b', {}, t(`policy.${key}`)), h('small', { class: 'muted' }, t(`policy.${key}.text`))),
+  get forms() {
+    return [...this.switches.values(), this.signupForm];
+  }
+
+  /** @param {Switch} key */
+  addSwitch(key) {
+    const box = h('input', { type: 'checkbox', 'data-testid': `policy-${key}` });
+    const form = new LiveForm(
+      `policy-${key}`,
+      { isOn: checkField(box) },
+      async ({ isOn }) => (RISKY[key] !== isOn || (await this.confirmRisk(key))) && this.save({ [key]: isOn }),
     );
+    this.switches.set(key, form);
+    const text = h('span', {}, h('b', {}, t(`policy.${key}`)), h('small', { class: 'muted' }, t(`policy.${key}.text`)));
+    return h('div', form.onChange, h('label', { class: 'check' }, box, text), form.result);
+  }
+
+  /** @param {Switch} key */
+  async confirmRisk(key) {
+    const affected = await affectedPeople(this.app, key === 'password_login' ? 'password_only' : 'no_second_factor');
+    return confirm({
+      title: t(`policy.${key}.ask`),
+      text: [t(`policy.${key}.warning`), affected].join(' ').trim(),
+      act: t(`policy.${key}.act`),
+    });
   }
 
   forget() {
-    for (const error of [this.signInError, this.pushError, this.devicesError, this.emailError]) tellError(error, null);
     this.relay.forget();
-    this.saved.replaceChildren();
     show(this.element, false);
   }
 
@@ -136,10 +107,9 @@ export class Policies {
     // Only a node with a relay reports these settings.
     show(this.email, settings.email !== undefined);
     if (settings.email !== undefined) this.relay.load();
-    for (const [key, box] of this.switches) box.checked = settings[key] === true;
-    this.rule.value = !settings.sso_signup ? 'off' : settings.sso_group ? 'group' : 'everyone';
-    this.group.value = settings.sso_group ?? '';
-    this.showGroup();
+    for (const [key, form] of this.switches) form.draw({ isOn: settings[key] === true });
+    const rule = !settings.sso_signup ? 'off' : settings.sso_group ? 'group' : 'everyone';
+    this.signupForm.draw({ rule, group: settings.sso_group ?? '' });
     this.update();
   }
 
@@ -151,6 +121,7 @@ export class Policies {
     show(this.passwordLogin, hasProvider || this.settings.password_login === false);
     show(this.signup, hasProvider || this.settings.sso_signup === true);
     show(this.noProvider, auth.setup !== null && !hasProvider);
+    this.showGroup();
   }
 
   showGroup() {
@@ -158,34 +129,14 @@ export class Policies {
     show(this.groupField, !this.group.disabled);
   }
 
-  /** @param {Event} event */
-  async saveSignup(event) {
-    event.preventDefault();
+  /** Rule and group are saved together, so that nobody outside the group can sign up in between. */
+  async saveSignup() {
     const { value } = this.rule;
     const group = this.group.value.trim();
     // An empty name would admit everyone.
-    if (value === 'group' && group === '') return this.group.select();
-    const change =
-      value === 'off' ? { sso_signup: false } : { sso_signup: true, sso_group: value === 'group' ? group : '' };
-    if (await this.save(change, this.signInError)) this.saved.replaceChildren(t('channel.saved'));
-  }
-
-  /**
-   * @param {Settings} change
-   * @param {HTMLElement} error
-   * @returns {Promise<boolean>} whether it was saved
-   */
-  async save(change, error) {
-    const { auth, team } = this.app;
-    tellError(error, null);
-    try {
-      this.draw(await team.set(change));
-      auth.loadSetup();
-      return true;
-    } catch (caught) {
-      tellError(error, caught);
-      this.draw(await team.settings().catch(() => this.settings));
-      return false;
-    }
+    if (value === 'group' && group === '') return (this.group.select(), false);
+    return this.save(
+      value === 'off' ? { sso_signup: false } : { sso_signup: true, sso_group: value === 'group' ? group : '' },
+    );
   }
 }

@@ -69,10 +69,15 @@ export function filePreview(file, app, whenVisible) {
   }
   if (!TEXT_NAME.test(file.name) && !file.type?.startsWith('text/')) return null;
   const element = h('pre', { class: 'excerpt', dir: 'ltr', 'data-testid': 'file-excerpt' });
-  element.style.height = `${Math.min(EXCERPT_LINES, Math.ceil(file.bytes / SHORT_LINE_BYTES))}lh`;
+  element.style.minHeight = `${Math.min(EXCERPT_LINES, Math.ceil(file.bytes / SHORT_LINE_BYTES))}lh`;
   whenVisible(element, () =>
     firstLines(file, app).then(
-      (text) => (text === null ? element.remove() : say(element, text)),
+      (text) => {
+        if (text === null) element.remove();
+        else say(element, text);
+        // The list keeps its place if the estimate was too low.
+        app.tell();
+      },
       () => {},
     ),
   );

@@ -1,5 +1,7 @@
 // Recognizes the links that the call button posts, as the node's `chat/src/calls.rs` does.
 
+import { t } from '../words.js';
+
 /** The name is all that keeps strangers out of a room. */
 export const ROOM_BYTES = 16;
 
@@ -31,4 +33,13 @@ export function findCallLink(app, nodes) {
     return type === 'link' && isCallLink(app, value) ? value : undefined;
   };
   return nodes.map(urlIn).find(Boolean);
+}
+
+/**
+ * Replaces the links of calls in the summary of a message.
+ * @param {{team: {call_url: string}}} app
+ * @param {string} line
+ */
+export function nameCalls(app, line) {
+  return line.replace(/\S+/g, (word) => (isCallLink(app, word) ? t('call.listed') : word));
 }

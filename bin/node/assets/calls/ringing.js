@@ -1,7 +1,7 @@
 // Rings for a call in a DM or group DM. A call is an ordinary message with a link from the call button.
 //
 // Invariants:
-// - One call rings at a time, and a newer one replaces it.
+// - One call rings at a time, the newest. An earlier one rings on afterwards, if its time is not over.
 // - A read marker neither prevents nor stops the ringing, because an open conversation sets it by itself.
 
 import { findCallLink } from './call_links.js';
@@ -22,14 +22,20 @@ export const RUNG_MAX = 100;
 /** The preference with the id of the last call that was accepted or declined, on any device. */
 const ANSWERED = 'call-answered';
 
+/** @typedef {{message: any, url: string, conversation: import('../messages/conversation.js').Conversation, ended: AbortController}} Call */
+
 export class Ringing {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
-    /** @type {{message: any, url: string, conversation: import('../messages/conversation.js').Conversation, ended: AbortController} | null} */
-    this.call = null;
+    /** Oldest first. @type {Call[]} */
+    this.calls = [];
     /** The latest calls that have rung. @type {{id: string, author: string, timeMs: number}[]} */
     this.rung = [];
+  }
+
+  get call() {
+    return this.calls.at(-1) ?? null;
   }
 
   /** Whether a new message is a call that should ring, as far as the page knows. @param {any} message */
@@ -67,12 +73,11 @@ export class Ringing {
     const { app } = this;
     const [{ kept }, conversation, ended] = [app, app.store.conversation(message.conversation), new AbortController()];
     const onEnd = (/** @type {() => void} */ action) => ended.signal.addEventListener('abort', action);
-    const isAnswered = (/** @type {string | undefined} */ id) => Number(id) >= Number(message.id);
     onEnd(
       app.onFrame((frame) => {
         if (
           invalidatedBy(frame, app.store.me?.name)?.(message) ||
-          (frame.type === 'preference' && frame.key === ANSWERED && isAnswered(frame.value))
+          (frame.type === 'preference' && frame.key === ANSWERED && frame.value === message.id)
         )
           ended.abort();
       }),
@@ -81,17 +86,16 @@ export class Ringing {
     // After a reconnect, the frame with the answer may be late or lost. The response also corrects the page's clock,
     // which stands still while some devices sleep.
     const stored = await app.get('/v1/me/preferences').catch(() => null);
-    const isReplaced = Number(this.call?.message.id) > Number(message.id);
-    if (!stored || isAnswered(stored.items[ANSWERED]) || isReplaced || !this.mayRing(message)) ended.abort();
+    if (!stored || Number(stored.items[ANSWERED]) >= Number(message.id) || !this.mayRing(message)) ended.abort();
     if (ended.signal.aborted) return false;
 
-    this.call?.ended.abort();
-    this.call = { message, url: findCallLink(app, treeOf(message)) ?? '', conversation, ended };
+    const call = { message, url: findCallLink(app, treeOf(message)) ?? '', conversation, ended };
+    this.calls = [...this.calls, call].sort((one, other) => one.message.id - other.message.id);
     this.rung = [...this.rung, { id: message.id, author: message.author, timeMs: app.clock.now() }].slice(-RUNG_MAX);
     const timer = setTimeout(() => ended.abort(), this.remainingMs(message));
     onEnd(() => {
       clearTimeout(timer);
-      this.call = null;
+      this.calls = this.calls.filter((it) => it !== call);
       app.tell();
     });
     playRingtone(ended.signal);

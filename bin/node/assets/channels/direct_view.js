@@ -1,5 +1,6 @@
 // The direct messages and group DMs, latest first, each with its last message.
 
+import { nameCalls } from '../calls/call_links.js';
 import { isHidden } from './closing.js';
 import { isDirect } from '../messages/conversation.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
@@ -67,7 +68,7 @@ export class DirectView {
     const text = last?.deleted
       ? deletedText(last)
       : last
-        ? [author, inLine(last, called)].filter(Boolean).join(': ')
+        ? [author, nameCalls(this.app, inLine(last, called))].filter(Boolean).join(': ')
         : '';
     return {
       label,

@@ -14,7 +14,9 @@ const EXCERPT_CHARS = 300;
 
 /** The keys of the message boxes that hold a text, an unfinished edit or attachments. @param {App} app */
 export function draftKeys({ drafts, files }) {
-  const typed = [...drafts.keys()].filter((key) => !/\|(id|reply|saving)$/.test(key)).map((key) => key.split('|')[0]);
+  const typed = [...drafts.keys()]
+    .filter((key) => !/\|(id|reply|saving|also)$/.test(key))
+    .map((key) => key.split('|')[0]);
   return [
     ...new Set([...typed, ...files.uploads.filter((upload) => !upload.is_queued).map(({ draft }) => draft)]),
   ].filter((key) => /^[#@]/.test(key));
@@ -98,7 +100,7 @@ export class DraftsView {
     const { app } = this;
     if (!(await confirm({ title: t('drafts.delete.ask'), text: t('drafts.delete.text'), act: t('drafts.delete') })))
       return;
-    for (const suffix of ['', '|edit', '|reply']) app.drafts.delete(key + suffix);
+    for (const suffix of ['', '|edit', '|reply', '|also']) app.drafts.delete(key + suffix);
     for (const upload of this.uploads(key)) app.files.drop(upload);
     app.drafts.hurry();
     app.tell();

@@ -21,3 +21,18 @@ export async function loadPages(app, path, pagesMax, onFirst) {
   }
   return { items, isComplete: !next };
 }
+
+/**
+ * Returns the pages of a list that hold at least `count` items, so that a reload keeps the rows that are shown.
+ * @param {import('../app.js').App} app
+ * @param {string} path with a query
+ * @param {string | null} after
+ * @param {number} count
+ * @returns {Promise<{items: any[], next: string | null}>}
+ */
+export async function loadAtLeast(app, path, after, count) {
+  const { items, next } = await app.get(after ? `${path}&after=${encodeURIComponent(after)}` : path);
+  if (!next || items.length >= count) return { items, next };
+  const rest = await loadAtLeast(app, path, next, count - items.length);
+  return { items: [...items, ...rest.items], next: rest.next };
+}

@@ -15,6 +15,7 @@ export function applyTeamFrame(app, frame) {
   if (frame.type === 'team') app.team.given_name = frame.name;
   if (frame.type === 'team') app.team.call_url = frame.call_url ?? '';
   if (frame.type === 'team') app.team.legal_hold = frame.legal_hold === true;
+  if (frame.type === 'team' || frame.type === 'resync') app.team.settings_version += 1;
   if (frame.type === 'resync') onResync(app);
   if (frame.type === 'preference') app.kept.told(frame);
   // The view trims the open conversation, around what the user looks at.

@@ -19,6 +19,11 @@ import { toClipboard } from '../view/written.js';
 
 /** @type {Record<string, string>} */
 const TAGS = { bold: 'strong', italic: 'em', strike: 's', code: 'code', quote: 'blockquote' };
+/** An element with a direction of its own does not decide that of its sentence. Names and URLs have one too. */
+const DIRECTIONS = new Map([
+  ['code', 'ltr'],
+  ['quote', 'auto'],
+]);
 const PROTOCOLS = ['http:', 'https:', 'mailto:'];
 /** The invisible escapes of converted messages. Copied into a shell, they would break a command. */
 const MARKS = /[\u206e\u206f]/g;
@@ -115,7 +120,7 @@ function render(node, context) {
       return mention(text, value, context);
     case 'channel': {
       const name = context.app.channelNames.resolve(value);
-      return name ? h('a', { href: path(`#${name}`), 'data-testid': 'channel-link' }, text) : text;
+      return name ? h('a', { href: path(`#${name}`), dir: 'ltr', 'data-testid': 'channel-link' }, text) : text;
     }
     case 'emoji':
       return ownEmoji(text) ?? (value ? h('span', { title: text }, markup(text), drawn('', value)) : text);
@@ -135,13 +140,18 @@ function render(node, context) {
     case 'code_block':
       return codeBlock(node);
     default:
-      return h(Object.hasOwn(TAGS, type) ? TAGS[type] : 'span', {}, text, ...renderAll(children, context));
+      return h(
+        Object.hasOwn(TAGS, type) ? TAGS[type] : 'span',
+        { dir: DIRECTIONS.get(type) },
+        text,
+        ...renderAll(children, context),
+      );
   }
 }
 
 /** @param {string} text @param {string} name @param {Context} context @returns {HTMLElement} */
 function mention(text, name, { app, me, groups }) {
-  if (groups?.includes(name)) return h('span', { class: 'name', 'data-testid': 'group-mention' }, text);
+  if (groups?.includes(name)) return h('span', { class: 'name', dir: 'auto', 'data-testid': 'group-mention' }, text);
   const called = name === 'all' ? name : app.people.called(name);
   // The text may have a former name.
   const isAsTyped = name === 'all' || text.normalize('NFKC').toLowerCase() === `@${name}`;
@@ -149,8 +159,12 @@ function mention(text, name, { app, me, groups }) {
     isAsTyped && called === name
       ? [text]
       : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
-  if (name !== me && name !== 'all') return h('span', { class: 'name', 'data-profile': name }, ...label);
-  return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': name !== 'all' && name }, ...label);
+  if (name !== me && name !== 'all') return h('span', { class: 'name', dir: 'auto', 'data-profile': name }, ...label);
+  return h(
+    'mark',
+    { class: 'mention', dir: 'auto', 'data-testid': 'mention', 'data-profile': name !== 'all' && name },
+    ...label,
+  );
 }
 
 /** @param {string} [text] @returns {HTMLElement} */
@@ -169,8 +183,9 @@ function link({ text = '', value = '', children }, context) {
   const url = parseUrl(value);
   if (url === null) return h('span', {}, ...label, children ? drawn('host', `(${harmless(value)})`) : null);
   const fragment = ownFragment(context.app, url.href);
-  if (fragment) return h('a', { href: fragment }, ...label);
-  const target = { href: url.href, rel: 'noreferrer noopener', target: '_blank' };
+  const dir = !children && 'ltr';
+  if (fragment) return h('a', { href: fragment, dir }, ...label);
+  const target = { href: url.href, dir, rel: 'noreferrer noopener', target: '_blank' };
   if (!children && isCallLink(context.app, value))
     return h(
       'a',
@@ -209,14 +224,14 @@ function listItem({ value, checked, children = [] }, context) {
   const kind = value ? 'counted' : isTask ? 'checklist' : null;
   const [first, ...rest] = children;
   const at = value && first?.type === 'markup' ? (first.text ?? '').indexOf(value) : -1;
-  if (!value || at < 0) return h('li', { class: kind }, box, ...renderAll(children, context));
+  if (!value || at < 0) return h('li', { class: kind, dir: 'auto' }, box, ...renderAll(children, context));
   // The number is the one part of the marker that is shown as typed.
   const marker = [
     markup(first.text?.slice(0, at)),
     h('span', { class: 'number' }, value),
     markup(first.text?.slice(at + value.length)),
   ];
-  return h('li', { class: kind }, ...marker, box, ...renderAll(rest, context));
+  return h('li', { class: kind, dir: 'auto' }, ...marker, box, ...renderAll(rest, context));
 }
 
 /** @param {RichNode} node @param {Context} context */
@@ -239,8 +254,8 @@ function table({ children = [] }, context) {
 
 /** @param {RichNode} node */
 function codeBlock({ value, children = [] }) {
-  const code = children.find(({ type }) => type === 'text')?.text ?? '';
-  const [open, close] = children.filter(({ type }) => type === 'markup').map(({ text }) => markup(text));
+  const code = children.map(({ type, text }) => (type === 'text' ? text : '')).join('');
+  const [open, close] = [children[0], children.slice(1).at(-1)].map((it) => it?.type === 'markup' && markup(it.text));
   const copy = h(
     'button',
     {

@@ -58,7 +58,7 @@ export const PHRASES = [
   `(?:on |am )?(?<weekday>${WEEKDAY})\\.?${AFTER_DAY}`,
   `(?:this |diesen )(?<weekday>${WEEKDAY})${AFTER_DAY}`,
   String.raw`(?:on |am )?(?<year>\d{4})-(?<month>\d\d)-(?<day>\d\d)`,
-  String.raw`(?:on |am )?(?<day>\d\d?)\.(?<month>\d\d?)\.(?<year>\d{4})?`,
+  String.raw`(?:on |am |(?<bare>))(?<day>\d\d?)\.(?<month>\d\d?)\.(?<year>\d{4})?`,
   `(?:on )?(?<month>${MONTH})\\.? ${DAY}${YEAR}`,
   `(?:on |am )?(?:the )?${DAY} (?:of )?(?<month>${MONTH})\\.?${YEAR}`,
   `(?<thisDay>this )${DAYPART}`,

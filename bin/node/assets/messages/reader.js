@@ -10,7 +10,7 @@ import { rowsInUse, trimMessages } from './trimming.js';
 import { markRead } from '../unread/unread.js';
 import { t } from '../words.js';
 import { Place } from '../view/place.js';
-import { Visits } from './visits.js';
+import { END, Visits } from './visits.js';
 
 /** Another page is loaded within this distance of the first or last row. */
 const NEAR_PX = 500;
@@ -26,9 +26,10 @@ export class Reader {
   /**
    * @param {import('../app.js').App} app
    * @param {import('./message_list.js').MessageList} log
+   * @param {'seq' | 'reply'} part the part of a route that names a message of this list
    * @param {() => void} [onMove] called when other rows may be on the screen
    */
-  constructor(app, log, onMove = () => {}) {
+  constructor(app, log, part, onMove = () => {}) {
     this.app = app;
     this.log = log;
     this.onMove = onMove;
@@ -40,7 +41,7 @@ export class Reader {
       () => this.moved(),
       (/** @type {boolean} */ isToEnd) => this.scrolledByHand(isToEnd),
     );
-    this.visits = new Visits();
+    this.visits = new Visits(history, part);
     this.up = h(
       'button',
       {
@@ -65,8 +66,8 @@ export class Reader {
     this.barsPx = undefined;
     /** @type {Source | null} */
     this.source = null;
-    /** @type {import('../route.js').Route | null} */
-    this.route = null;
+    /** The store has another one for the same source once the session has begun. @type {List | null} */
+    this.list = null;
     /** The seq after which the "New messages" line is drawn; null for none, undefined until that is known. @type {number | null | undefined} */
     this.marker = undefined;
     /** The seq of the highlighted message that a link leads to. @type {number | null} */
@@ -90,7 +91,7 @@ export class Reader {
   open(source) {
     Object.assign(this, {
       source,
-      route: null,
+      list: null,
       marker: undefined,
       target: null,
       seen: null,
@@ -101,24 +102,18 @@ export class Reader {
       endSeq: Infinity,
     });
     this.sinceMs = this.app.clock.now();
+    this.visits.leave(source === null);
     this.log.clear();
     this.place.reset();
     for (const button of [this.up, this.jump]) show(button, false);
   }
 
-  /**
-   * After a change of the route, returns to the place of its history entry, or else shows the message that it names.
-   * @param {string} name the conversation or thread
-   * @param {'seq' | 'reply'} part the part of a route that names a message of this list
-   */
-  follow(name, part) {
-    const [before, { route }] = [this.route, this.app];
-    if (before === route) return;
-    this.route = route;
-    const [spot, seq] = [this.visits.enter(name), route[part]];
-    // Opening or closing a thread beside the list leaves the list where it is.
-    if (spot && (before === null || before[part] !== undefined)) this.show(spot.seq, spot.at);
-    else if (seq && !spot) this.lead(seq);
+  /** Shows what the route asks for. @param {string} name the conversation or thread */
+  follow(name) {
+    const move = this.visits.arrive(name, this.app.route);
+    if (move === END) this.showEnd();
+    else if (move && 'link' in move) this.lead(move.link);
+    else if (move) this.show(move.seq, move.at);
   }
 
   /** Shows and highlights a message, wherever it is in the list. @param {number} seq */
@@ -148,7 +143,10 @@ export class Reader {
     if (source === null) return;
     const list = app.histories.list(source);
     const anchor = place.anchor();
+    if (list !== this.list) list.is_left ||= this.visits.isMarkedUnread;
+    this.list = list;
     if (list.is_loaded && isMarkerKnown) this.mark(source, list);
+    this.visits.isMarkedUnread = list.is_left;
     const center = place.held === null ? anchor?.seq : (place.held.seq ?? this.marker ?? undefined);
     // Every new message costs time for each row, so a reader at the end gets little more than a window of them.
     trimMessages(
@@ -184,7 +182,10 @@ export class Reader {
     const isFirst = !this.hadMarker;
     this.hadMarker = list.is_member;
     const isLive = !list.more_after && Date.parse(list.messages.at(-1)?.time ?? '') >= this.sinceMs;
+    // Another device may have read the messages while this page was reloading.
+    if (isFirst && list.is_member && list.unread === 0) list.is_left = false;
     if (list.is_left) {
+      if (this.marker === undefined && place.held === null) place.hold();
       this.marker = list.read_upto;
     } else if (list.is_member && list.unread > 0 && !this.isMarked && (isFirst || isBack || !isLive)) {
       this.isMarked = true;
@@ -234,7 +235,7 @@ export class Reader {
     if (this.scroller.scrollTop < NEAR_PX) app.histories.before(source);
     if (place.distance() < NEAR_PX && !this.isLoading('newest')) app.histories.after(source);
     this.onMove();
-    if (!this.isLoading('at')) this.visits.record(place.spot);
+    if (!this.isLoading('at')) this.visits.record(place.is_at_end ? END : place.spot);
     const hasSkipped = this.read(false);
     show(this.up, hasSkipped);
     show(this.jump, !place.is_at_end || list.more_after);
@@ -297,9 +298,21 @@ export class Reader {
   skipToEnd() {
     const { app, source } = this;
     if (source === null) return;
-    const list = app.histories.list(source);
-    if (!list.is_left) markRead(app, source);
+    if (!app.histories.list(source).is_left) markRead(app, source);
+    this.showEnd();
+  }
+
+  /** Shows the message that the user has sent. The unread ones on the way stay unread, and keep their line. */
+  showSent() {
+    if (this.list?.unread === 0) this.markRead();
+    this.showEnd();
+  }
+
+  showEnd() {
+    const { app, source } = this;
+    if (source === null) return;
     this.place.toEnd();
-    if (list.more_after) app.histories.newest(source);
+    if (app.histories.list(source).more_after) app.histories.newest(source);
+    app.tell();
   }
 }

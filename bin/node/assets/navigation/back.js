@@ -13,7 +13,7 @@ export function closePanelsOnBack(app) {
   /** The `hashchange` events of an undone step that are still to come. */
   let ignored = 0;
   let url = location.href;
-  history.replaceState({ position }, '');
+  history.replaceState({ ...history.state, position }, '');
   app.watch(() => history.state?.position === position && (url = location.href));
 
   // Back from the first entry would leave the page. Browsers honor a new entry only after a gesture.

@@ -12,6 +12,7 @@ const RINGTONE_INTERVAL_MS = 2_500;
 /** @type {AudioContext | undefined} */
 let audio;
 let playedAt = -Infinity;
+let hasPlayed = false;
 
 export function isSoundOn() {
   try {
@@ -34,6 +35,21 @@ export function setSound(isOn) {
 /** Before the first gesture, a browser would hold a sound back and play it much later. */
 function mayPlay() {
   return globalThis.navigator?.userActivation?.hasBeenActive !== false && globalThis.AudioContext !== undefined;
+}
+
+/** WebKit starts an audio context only during a gesture. One that has run can be resumed at any time. */
+export function prepareSound() {
+  const done = new AbortController();
+  const start = async () => {
+    if (audio?.state === 'running' || globalThis.AudioContext === undefined) return done.abort();
+    const context = (audio ??= new AudioContext());
+    await context.resume();
+    done.abort();
+    // A running context keeps the device's audio on.
+    if (!hasPlayed) await context.suspend();
+  };
+  for (const type of ['click', 'keydown'])
+    addEventListener(type, () => start().catch(() => {}), { capture: true, signal: done.signal });
 }
 
 export function playTone() {
@@ -62,6 +78,7 @@ export function playRingtone(signal) {
 /** @param {number[]} frequencies */
 function playNotes(frequencies) {
   const context = (audio ??= new AudioContext());
+  hasPlayed = true;
   context.resume();
   for (const [index, frequency] of frequencies.entries()) {
     const [note, volume, start] = [

@@ -3,8 +3,6 @@
 
 const NAME = 'holdfast-snapshot';
 const STORE = 'snapshot';
-/** Some browsers never answer, and the page must start anyway. */
-const READ_TIMEOUT_MS = 1_000;
 
 /** @typedef {import('./record.js').Snapshot} Snapshot */
 
@@ -38,16 +36,17 @@ function transact(use) {
 
 /** @returns {Promise<Snapshot | null>} */
 export function readSnapshot() {
-  return Promise.race([transact(null), new Promise((resolve) => setTimeout(resolve, READ_TIMEOUT_MS, null))]);
+  return transact(null);
 }
 
 /**
  * Replaces the snapshot, unless another tab has stored a newer one.
  * @param {Snapshot} snapshot
+ * @param {boolean} mayCreate whether to store it also if there is none, which another tab may have deleted
  */
-export function writeSnapshot(snapshot) {
+export function writeSnapshot(snapshot, mayCreate) {
   const isNewer = (/** @type {Snapshot} */ { contactMs }) => contactMs > snapshot.contactMs && contactMs <= Date.now();
-  return transact((stored, store) => (stored && isNewer(stored)) || store.put(snapshot, STORE));
+  return transact((stored, store) => (stored ? isNewer(stored) : !mayCreate) || store.put(snapshot, STORE));
 }
 
 /** Takes effect after the writes that have begun. */

@@ -1,12 +1,12 @@
 // Starting from a snapshot: a copy of the latest messages on this device, which the page shows until it has a session.
 //
 // Invariants:
-// - A snapshot is written whole, and only by a page that is connected and current.
+// - A snapshot is written whole, and only by a page that is connected and current, or was until now.
 // - It expires no later than a message that was deleted just after it must be erased.
 // - No message or count of it outlives the start: the session begins with a new store.
 
 import { keyOf } from '../account/account_key.js';
-import { isPassing } from '../api.js';
+import { isPassing, pause } from '../api.js';
 import { loadPages } from '../connection/pagination.js';
 import { deleteSnapshot, readSnapshot, writeSnapshot } from './database.js';
 import { fillStore, isUsable, keptConversations, lendNames, takeSnapshot } from './record.js';
@@ -18,6 +18,8 @@ const REFRESH_MS = 60_000;
 const FIRST_REFRESH_MS = 1_000;
 /** Frames that arrive together cause one write. */
 const REWRITE_MS = 50;
+/** Some browsers never answer, so the page starts without a snapshot after this time. A later one is still shown. */
+const READ_WAIT_MS = 1_000;
 const EXPIRY_CHECK_MS = 1_000;
 /** These frames remove a text, or the right to read it. */
 const REMOVING = ['deleted', 'edited', 'previews', 'expired', 'channel', 'channel_deleted', 'account', 'resync'];
@@ -64,8 +66,14 @@ export class Snapshots {
     const reading = this.read();
     // A link or a return from the provider may be meant for another account.
     if (!(storedChoice()?.isOn || isInstalled()) || app.ticket !== null || app.auth.callback) return;
-    const snapshot = await reading;
-    if (snapshot === null || !this.isOn(keyOf(snapshot.me))) return;
+    await Promise.race([reading.then((snapshot) => this.show(snapshot)), pause(READ_WAIT_MS)]);
+  }
+
+  /** Shows a snapshot, unless a node has answered meanwhile. @param {Snapshot | null} snapshot */
+  show(snapshot) {
+    const { app } = this;
+    if (snapshot === null || !this.isOn(keyOf(snapshot.me)) || app.screen !== 'loading' || app.api.token !== null)
+      return;
     this.shown = snapshot;
     app.api.awaitSession(keyOf(snapshot.me));
     fillStore(app, snapshot);
@@ -152,13 +160,17 @@ export class Snapshots {
     app.tell();
   }
 
-  /** @returns {boolean} whether it could */
-  write() {
+  /**
+   * @param {boolean} [isLost] whether the connection has just ended. The page then has all up to its last contact.
+   * @returns {boolean} whether it could
+   */
+  write(isLost = false) {
     const { app, policy } = this;
-    if (!policy?.allowed || !this.isCurrent || !this.isOn()) return false;
+    const wasCurrent = isLost && this.stored !== null && app.is_connected && app.listing.is_loaded && app.pulse.cluster;
+    if (!policy?.allowed || !(this.isCurrent || wasCurrent) || !this.isOn()) return false;
     const snapshot = takeSnapshot(app, policy, this.contactMs);
     this.stored = { clusterId: snapshot.clusterId, expiresMs: snapshot.expiresMs };
-    writeSnapshot(snapshot);
+    writeSnapshot(snapshot, !isLost);
     return true;
   }
 

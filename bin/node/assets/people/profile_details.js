@@ -3,6 +3,7 @@
 import { h } from '../dom.js';
 import { locale, t } from '../words.js';
 import { field } from '../ui/forms.js';
+import { choiceField, textField } from '../ui/live_form.js';
 
 /** @typedef {import('../app.js').App} App */
 
@@ -23,9 +24,7 @@ export function localTimeOf({ people, clock }, name) {
 }
 
 export class ProfileDetails {
-  /** @param {App} app */
-  constructor(app) {
-    this.app = app;
+  constructor() {
     this.title = h('input', {
       'data-testid': 'job-title',
       maxlength: JOB_TITLE_MAX,
@@ -39,25 +38,12 @@ export class ProfileDetails {
       field(t('profile.job_title'), this.title),
       field(t('profile.zone'), this.zone),
     );
+    this.fields = { job_title: textField(this.title), time_zone: choiceField(this.zone, zones) };
   }
+}
 
-  fill() {
-    const { job_title = '', time_zone = '' } = this.app.people.known.get(this.app.store.me?.name ?? '') ?? {};
-    // The browser's own zone is the likely choice, so it comes early.
-    const zones = new Set([
-      '',
-      Intl.DateTimeFormat().resolvedOptions().timeZone,
-      time_zone,
-      ...Intl.supportedValuesOf('timeZone'),
-    ]);
-    this.zone.replaceChildren(
-      ...[...zones].map((value) => h('option', { value }, value.replaceAll('_', ' ') || t('profile.zone.none'))),
-    );
-    [this.title.value, this.zone.value] = [job_title, time_zone];
-  }
-
-  /** The fields for `PATCH /v1/me`. */
-  get values() {
-    return { job_title: this.title.value.trim(), time_zone: this.zone.value };
-  }
+/** The browser's own zone is the likely choice, so it comes early. @param {string} current */
+function zones(current) {
+  const all = ['', Intl.DateTimeFormat().resolvedOptions().timeZone, current, ...Intl.supportedValuesOf('timeZone')];
+  return [...new Set(all)].map((value) => [value, value.replaceAll('_', ' ') || t('profile.zone.none')]);
 }

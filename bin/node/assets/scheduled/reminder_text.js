@@ -44,7 +44,9 @@ export function parseReminder(typed, now, { me, isPerson, isChannel }) {
 
 /** @param {string} whole @param {Date} now @returns {Reminder} */
 function parseTime(whole, now) {
-  const { parts, rest, isClear } = takeParts(whole);
+  const { parts, rest, isClear: isWhole } = takeParts(whole);
+  // Without `on`, a year or a time, `2.1.` is as likely a version.
+  const isClear = isWhole && (parts.bare === undefined || (parts.year ?? parts.hour) !== undefined);
   const [text, unclear] = [rest, whole].map((it) => it.replace(/^to /i, ''));
   if (Object.keys(parts).length === 0) return { text: unclear, at: null };
   const every = parts.weekly

@@ -49,6 +49,7 @@ export class ScheduledBar {
         h(
           'bdi',
           { class: 'muted' },
+          item.message && `${t('scheduled.reply')} \u00b7 `,
           visible(item.text.replace(/\s+/g, ' ')),
           item.every && ` \u00b7 ${t(`scheduled.repeats.${item.every}`)}`,
         ),

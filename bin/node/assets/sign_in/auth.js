@@ -5,6 +5,7 @@ import { keyOf } from '../account/account_key.js';
 import { ApiError, isPassing, pause } from '../api.js';
 import { checkNewPassword } from './common_passwords.js';
 import { redirect, takeCallback } from './sso_redirect.js';
+import { t } from '../words.js';
 
 /** Covers the node's requests to the provider, and an election. */
 const SSO_TIMEOUT_MS = 30_000;
@@ -78,6 +79,19 @@ export class Auth {
         await pause(SETUP_RETRY_MS);
       }
     }
+  }
+
+  /** Says that an invite or a reset link no longer works, before its form is filled in. */
+  async checkTicket() {
+    const { app } = this;
+    const { ticket } = app;
+    if (ticket === null || ticket.kind === 'setup') return;
+    const how = { open: true, headers: { Authorization: `Bearer ${ticket.token}` } };
+    const path = `/v1/setup?link=${ticket.kind === 'invite' ? 'invite' : 'reset'}`;
+    const setup = await app.api.call('GET', path, undefined, how).catch(() => null);
+    if (setup?.link_works !== false || app.ticket !== ticket || app.screen !== 'sign') return;
+    app.useTicket();
+    app.notice = t({ invite: 'sign.invite_unknown', claim: 'claim.void' }[ticket.kind] ?? 'error.reset_unknown');
   }
 
   /** Loads the user's own sign-in methods. */

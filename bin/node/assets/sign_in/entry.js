@@ -2,6 +2,8 @@
 
 import { keyOf } from '../account/account_key.js';
 import { path } from '../route.js';
+import { confirm } from '../view/dialogs.js';
+import { t } from '../words.js';
 
 const LAST_CONVERSATION = 'holdfast-conversation';
 
@@ -93,6 +95,16 @@ export class Entry {
     await app.listing.loaded();
     const labels = app.store.list().map(({ label }) => label);
     if (app.route.view === 'list' && !app.route.message) this.openOneOf(labels);
+  }
+
+  /**
+   * Asks before an invite is used, because it may be meant for another person on this device.
+   * @param {import('../route.js').Ticket} ticket
+   */
+  async offer(ticket) {
+    const text = t('ticket.join.text', { name: this.app.store.me?.name });
+    if (await confirm({ title: t('ticket.join'), text, act: t('ticket.join.act'), is_safe: true }))
+      await this.redeem(ticket);
   }
 
   /**

@@ -165,9 +165,7 @@ export class Followed {
     }
     if (reply.seq <= thread.last_seq || reply.deleted) return;
     thread.last_seq = reply.seq;
-    if (reply.author === me) {
-      Object.assign(thread, { unread: 0, mentions: 0, read_upto: reply.seq });
-    } else {
+    if (reply.author !== me) {
       thread.unread += 1;
       if (reply.thread_only && reply.mentions?.includes(me)) thread.mentions += 1;
     }

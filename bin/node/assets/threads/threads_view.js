@@ -126,9 +126,19 @@ export class ThreadsView extends Feed {
       followed.markRead(conversation, seq, last_seq);
   }
 
+  /** Marks a thread as read if its card has all the unread replies. @param {any} thread */
+  markShown({ conversation, seq, replies }) {
+    const { followed, store } = this.app;
+    const status = followed.get(conversation, seq);
+    const shown =
+      status && replies.filter((/** @type {any} */ reply) => store.isNews(/** @type {any} */ (status), reply));
+    if (status && shown.length >= status.unread) followed.markRead(conversation, seq, status.last_seq);
+  }
+
   /** @param {{text: string, reply_to?: string, uploads: any[]}} message */
   reply(message) {
     const thread = this.items.find(({ id }) => id === this.replyingTo);
+    if (thread) this.markShown(thread);
     return (
       Boolean(thread) &&
       this.app.outbox.add({

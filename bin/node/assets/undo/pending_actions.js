@@ -47,10 +47,13 @@ export class PendingActions {
     else if (['person', 'account', 'member'].includes(type) && this.items.length > 0) this.load();
   }
 
-  /** @param {string} action @param {string} label */
+  /** @param {string} action @param {string} [label] of its channel, if it has one */
   find(action, label) {
     return this.items.find(
-      (item) => item.action === action && `#${item.channel}` === label && Date.parse(item.until) > this.app.clock.now(),
+      (item) =>
+        item.action === action &&
+        (label === undefined || `#${item.channel}` === label) &&
+        Date.parse(item.until) > this.app.clock.now(),
     );
   }
 

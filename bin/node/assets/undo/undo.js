@@ -6,6 +6,7 @@ import { locale, t } from '../words.js';
 import { kept, within } from '../view/audit.js';
 import { confirm } from '../view/dialogs.js';
 import { button, field, input, openForm } from '../ui/forms.js';
+import { LiveForm, choiceField, numbers } from '../ui/live_form.js';
 
 /** @typedef {import('../app.js').App} App */
 /**
@@ -143,25 +144,26 @@ export async function undoAction(app, { id, undo_joins: joins }, reload = () => 
   }
 }
 
-/** The line below a channel's header while its shorter retention can be undone. */
+/** The line about a shorter period that can still be undone, beside its setting or below a channel's header. */
 export class PendingNote {
-  /** @param {App} app */
-  constructor(app) {
+  /** @param {App} app @param {string} action @param {string} [name] the end of its test ids */
+  constructor(app, action, name = 'change') {
     this.app = app;
+    this.action = action;
     this.text = h('span');
-    this.undo = h('button', { type: 'button', class: 'link', 'data-testid': 'undo-retention' }, t('undo.act'));
+    this.undo = h('button', { type: 'button', class: 'link', 'data-testid': `undo-${name}` }, t('undo.act'));
     this.element = h(
       'p',
-      { class: 'guest-note', 'data-testid': 'pending-retention', hidden: true },
+      { class: 'guest-note', 'data-testid': `pending-${name}`, hidden: true },
       icon('clock', 16),
       this.text,
       this.undo,
     );
   }
 
-  /** @param {string} label */
+  /** @param {string} [label] */
   update(label) {
-    const item = this.app.pending.find('channel_retention', label);
+    const item = this.app.pending.find(this.action, label);
     show(this.element, item !== undefined);
     const held = item?.held ? ` ${t('hold.pending')}` : '';
     say(this.text, item ? `${describe(this.app, item)}. ${t('undo.until', { time: date(item.until) })}${held}` : '');
@@ -171,20 +173,26 @@ export class PendingNote {
 }
 
 export class UndoSetting {
-  /** @param {App} app @param {(settings: {undo_within: number}) => unknown} save */
+  /** @param {App} app @param {(settings: {undo_within: number}) => Promise<unknown>} save */
   constructor(app, save) {
     this.app = app;
-    this.select = h('select', {
-      'data-testid': 'undo-within',
-      onchange: () => save({ undo_within: Number(this.select.value) }),
-    });
+    this.select = h('select', { 'data-testid': 'undo-within' });
+    const options = numbers(UNDO_CHOICES_S, (value) => (value === 0 ? t('undo.off') : within(value)));
+    this.form = new LiveForm('undo-within', { seconds: choiceField(this.select, options) }, ({ seconds }) =>
+      save({ undo_within: Number(seconds) }),
+    );
     this.suggestion = h('p', { class: 'notice', 'data-testid': 'undo-suggestion' }, t('undo.suggestion'));
     this.pending = new PendingList(app);
     const label = h('span', {}, h('b', {}, t('undo.title')), h('small', { class: 'muted' }, t('undo.title.text')));
     this.element = h(
       'div',
       { class: 'stack', hidden: true },
-      h('label', { class: 'panel choice' }, label, this.select),
+      h(
+        'div',
+        { class: 'panel setting', ...this.form.onChange },
+        h('label', { class: 'choice' }, label, this.select),
+        this.form.result,
+      ),
       this.suggestion,
       this.pending.element,
     );
@@ -194,12 +202,7 @@ export class UndoSetting {
   draw(seconds) {
     show(this.element, seconds !== undefined);
     if (seconds === undefined) return;
-    const choices = [...new Set([...UNDO_CHOICES_S, seconds])].sort((one, other) => one - other);
-    this.select.replaceChildren(
-      ...choices.map((value) =>
-        h('option', { value, selected: value === seconds }, value === 0 ? t('undo.off') : within(value)),
-      ),
-    );
+    this.form.draw({ seconds: String(seconds) });
     set(this.select, 'disabled', this.app.team.role !== 'owner');
     show(this.suggestion, seconds === 0);
     this.pending.load();

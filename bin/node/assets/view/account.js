@@ -149,7 +149,7 @@ export class AccountView {
     if (!this.is_shown) {
       this.is_shown = true;
       this.password.clear();
-      this.profile.fill();
+      this.profile.form.reset();
       this.load();
     }
     this.security.update();

@@ -18,7 +18,8 @@ import { presenceText } from '../people/presence_view.js';
 import { HoldNote } from '../admin/legal_hold.js';
 import { RepeatingList } from '../scheduled/channel_repeating.js';
 import { Tabs } from '../ui/tabs.js';
-import { consequences } from '../undo/undo.js';
+import { LiveForm, checkField, choiceField, textField } from '../ui/live_form.js';
+import { PendingNote, consequences } from '../undo/undo.js';
 
 const ROWS_STEP = 100;
 /** So few members are all in sight. */
@@ -56,6 +57,9 @@ class ChannelDialog {
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
     const members = [!app.team.is_guest && h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.filter, this.list, this.more];
     const hold = new HoldNote(app, t('hold.retention'));
+    /** @type {LiveForm[]} */
+    this.forms = [];
+    this.shorter = new PendingNote(app, 'channel_retention');
     const repeating = this.may_run && !is_group && hasLevel19(app) && new RepeatingList(app, () => this.label);
     const settings = [
       this.may_run && !is_group && this.settings(),
@@ -71,64 +75,66 @@ class ChannelDialog {
     const is_it = ([, one]) => this.id !== undefined && one.id === this.id;
     const unwatch = app.watch(() => {
       hold.update();
+      // It may have another name by now.
+      if (app.channels.get(this.label)?.id !== this.id) this.label = [...app.channels].find(is_it)?.[0] ?? this.label;
+      this.drawSettings();
       this.draw();
       if (version === app.members_version) return;
-      // It may have another name by now.
-      this.label = [...app.channels].find(is_it)?.[0] ?? this.label;
       version = app.members_version;
       this.load();
     });
     this.element.addEventListener('close', unwatch);
+    this.drawSettings();
     this.load();
   }
 
   /** Name, topic, and whether newcomers are in it. */
   settings() {
     const { app } = this;
-    let channel = app.channels.get(this.label);
-    const name = h('input', { 'data-testid': 'channel-rename', value: channel.name, required: true, maxlength: '32', autocapitalize: 'none', spellcheck: 'false' });
-    const title = h('input', { 'data-testid': 'channel-title', value: channel.title, maxlength: TITLE_CHARS_MAX, dir: 'auto' });
-    const topic = h('input', { 'data-testid': 'channel-retopic', value: channel.topic, maxlength: '250' });
-    const newcomers = h('input', { type: 'checkbox', 'data-testid': 'channel-newcomers', checked: channel.newcomers === true });
-    const posting = h('input', { type: 'checkbox', 'data-testid': 'channel-posting', checked: channel.posting === 'moderators' });
+    const channel = app.channels.get(this.label);
+    const name = h('input', { 'data-testid': 'channel-rename', required: true, maxlength: '32', autocapitalize: 'none', spellcheck: 'false' });
+    const title = h('input', { 'data-testid': 'channel-title', maxlength: TITLE_CHARS_MAX, dir: 'auto' });
+    const topic = h('input', { 'data-testid': 'channel-retopic', maxlength: '250' });
+    const newcomers = h('input', { type: 'checkbox', 'data-testid': 'channel-newcomers' });
+    const posting = h('input', { type: 'checkbox', 'data-testid': 'channel-posting' });
     const takes = !channel.private && app.team.is_mine;
-    const done = h('p', { class: 'done', role: 'status' });
-    const save = async (event) => {
-      event.preventDefault();
-      const wanted = { name: name.value.trim().replace(/^#/, ''), title: title.value.trim(), topic: topic.value.trim(), newcomers: newcomers.checked, posting: posting.checked ? 'moderators' : 'everyone' };
-      const is_other = ([key, value]) => (value || false) !== (channel[key] || false) && (key !== 'newcomers' || takes);
-      const change = Object.fromEntries(Object.entries(wanted).filter(is_other));
-      say(done, '');
-      await this.act(async () => {
-        if (Object.keys(change).length > 0) channel = await this.change(change);
-        this.label = `#${channel.name}`;
-        say(done, t('channel.saved'));
-      });
-    };
+    const fields = { name: textField(name), title: textField(title), topic: textField(topic), newcomers: checkField(newcomers), posting: checkField(posting) };
+    const form = new LiveForm('channel', fields, async ({ name, title, topic, newcomers, posting }) => {
+      const who = posting === undefined ? undefined : posting ? 'moderators' : 'everyone';
+      const changed = await this.change({ name: name?.trim().replace(/^#/, ''), title: title?.trim(), topic: topic?.trim(), newcomers, posting: who });
+      this.label = `#${changed.name}`;
+      this.drawSettings();
+    });
+    this.forms.push(form);
     return h(
       'form',
-      { class: 'channel-settings', onsubmit: save },
+      { class: 'channel-settings', ...form.onSubmit },
       h('label', { class: 'field' }, h('span', {}, t('channel.title')), title),
       h('label', { class: 'field' }, h('span', {}, t('channel.name')), name, h('small', { class: 'muted' }, t('channel.name.note'))),
       h('label', { class: 'field' }, h('span', {}, t('channel.topic')), topic),
       h('label', { class: 'check' }, posting, h('span', {}, t('posting.label'))),
       takes && h('label', { class: 'check' }, newcomers, h('span', {}, t('channel.newcomers'))),
-      h('div', { class: 'dialog-foot' }, done, h('button', { type: 'submit', 'data-testid': 'channel-save' }, t('channel.save'))),
+      h('div', { class: 'dialog-foot' }, form.result, h('button', { type: 'submit', 'data-testid': 'channel-save' }, t('channel.save'))),
     );
   }
 
   /** How long its messages are kept: as in all channels, or not. */
   keeping() {
     const { app } = this;
-    const draw = () => choice.replaceChildren(...times(app.channels.get(this.label)?.retention), h('option', { value: 'default' }, t('keeping.default')));
-    const keep = async () => {
-      const retention = choice.value;
-      await this.act(async () => (await isMeant(app, retention)) && this.change({ retention }));
-      draw();
-    };
-    const choice = h('select', { 'data-testid': 'channel-retention', onchange: keep });
-    draw();
-    return h('label', { class: 'choice' }, h('span', {}, t('rules.keeping')), choice);
+    const choice = h('select', { 'data-testid': 'channel-retention' });
+    const options = (now) => [...times(now), ['default', t('keeping.default')]];
+    const keep = async (change) => (await isMeant(app, change.retention)) && this.change(change).then(() => this.drawSettings());
+    const form = new LiveForm('channel-retention', { retention: choiceField(choice, options) }, keep);
+    this.forms.push(form);
+    return h('div', form.onChange, h('label', { class: 'choice' }, h('span', {}, t('rules.keeping')), choice), form.result, this.shorter.element);
+  }
+
+  drawSettings() {
+    const channel = this.app.channels.get(this.label);
+    if (!channel || channel.id !== this.id) return;
+    const { name, title = '', topic = '', newcomers = false, posting, retention = 'forever' } = channel;
+    for (const form of this.forms) form.draw({ name, title, topic, newcomers, posting: posting === 'moderators', retention: String(retention) });
+    this.shorter.update(this.label);
   }
 
   /** Nobody writes to it any more, or again. */

@@ -1,6 +1,7 @@
 // All channels that one may see, to be joined or opened.
 
 import { h, icon, reconcile, say, show } from '../dom.js';
+import { loadAtLeast } from '../connection/pagination.js';
 import { path } from '../route.js';
 import { knownChannels } from '../navigation/switcher.js';
 import { visible } from '../text.js';
@@ -72,11 +73,12 @@ export class ChannelsView {
 
   async load(after) {
     const bare = this.filter.value.trim().toLowerCase().replace(/^#/, '').replace(/[^a-z0-9._-]/g, '');
-    const query = `match=${encodeURIComponent(bare ? `*${bare}*` : '*')}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`;
+    const query = `match=${encodeURIComponent(bare ? `*${bare}*` : '*')}&limit=50`;
     const turn = (this.turn += 1);
     try {
-      const page = await this.app.get(`/v1/channels?${query}`);
+      const page = await loadAtLeast(this.app, `/v1/channels?${query}`, after, !after && query === this.query ? this.items.length : 0);
       if (turn !== this.turn) return;
+      this.query = query;
       const text = this.filter.value.trim().replace(/^#/, '');
       // No name matches a text in another script.
       if (text !== '' && bare === '') Object.assign(page, { items: [], next: null });
@@ -106,6 +108,7 @@ export class ChannelsView {
     const join = () => this.app.join(label).then(() => this.app.go(label), (error) => this.app.toast(error));
     const parts = {
       title: h('bdi', {}),
+      topic: h('p', { dir: 'auto' }),
       note: h('small', { class: 'muted' }),
       join: h('button', { type: 'button', class: 'primary', 'data-testid': 'channel-join', onclick: join }, t('channels.join')),
       open: h('a', { class: 'button', 'data-testid': 'channel-open', href: path(label) }, t('channels.open')),
@@ -114,7 +117,7 @@ export class ChannelsView {
       'li',
       { class: 'card', 'data-testid': 'channel-row', 'data-channel': name },
       avatar(label, { is_private: item.private }),
-      h('div', { class: 'card-text' }, parts.title, h('p', { dir: 'auto' }, visible(item.topic)), parts.note),
+      h('div', { class: 'card-text' }, parts.title, parts.topic, parts.note),
       h('div', { class: 'push' }, parts.join, parts.open),
     );
     element.parts = parts;
@@ -125,6 +128,7 @@ export class ChannelsView {
     const known = this.app.channels.get(`#${item.name}`) ?? item;
     const count = t('members', { n: known.members });
     say(element.parts.title, visible(known.title ?? known.name));
+    say(element.parts.topic, visible(known.topic));
     say(element.parts.note, [known.title && `#${known.name}`, known.private && t('private'), known.archived && t('channels.archived'), count].filter(Boolean).join(' \u00b7 '));
     show(element.parts.join, !known.member);
     show(element.parts.open, known.member);

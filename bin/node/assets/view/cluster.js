@@ -4,7 +4,7 @@
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
 import { remarks } from '../cluster/findings.js';
 import { helpUrl } from '../ui/help.js';
-import { isWhole, standsHow, toStart } from '../standing.js';
+import { isWhole, standsHow, toStart, unreachable } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from '../cluster/cluster_links.js';
 import { ClusterTimeline } from '../cluster/cluster_timeline.js';
@@ -81,7 +81,7 @@ export class ClusterView {
       return;
     }
     const is_served = !pulse.is_unheard && cluster.serves;
-    say(this.words, pulse.is_unheard ? t('cluster.silent') : is_served ? t('cluster.how', { how: standsHow(cluster) }) : outage(cluster));
+    say(this.words, pulse.is_unheard ? t('cluster.silent') : is_served ? unreachable(cluster) + t('cluster.how', { how: standsHow(cluster) }) : outage(cluster));
     set(this.words, 'data-state', !is_served ? 'lost' : cluster.survives.length === 0 || !isWhole(cluster) ? 'edge' : 'good');
     const { facts } = this;
     say(facts.name.value, cluster.cluster);

@@ -14,6 +14,7 @@ import { botTag, guestTag } from '../integrations/bot_tag.js';
 import { startCall } from '../calls/calls.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
+import { followLink } from '../navigation/links.js';
 import { GuestNote } from '../guests/guests_view.js';
 import { leaveChannel } from '../channels/membership.js';
 import { rows } from './message.js';
@@ -46,13 +47,13 @@ export class ConversationView {
       last: () => lastOwn(app.store.conversation(this.label ?? ''), this.unsent(), app.store.me?.name),
       up: () => this.log.steps.enter(),
     });
-    const on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.reader.lead(message.seq))), leave: () => this.composer.input.focus() };
+    const on = { ...acts(app, this.composer, (message) => (message.thread_only ? followLink(app, placeOf(message)) : this.reader.lead(message.seq))), leave: () => this.composer.input.focus() };
     this.sign = h('span', { class: 'title-avatar' });
     this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
     this.tag = botTag();
     this.guest_tag = guestTag();
     this.guests = new GuestNote(app);
-    this.pending = new PendingNote(app);
+    this.pending = new PendingNote(app, 'channel_retention', 'retention');
     this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
     this.topic = new TopicLine(app, this.under);
@@ -73,7 +74,7 @@ export class ConversationView {
     this.scroller = this.log.element;
     this.scroller.prepend(this.top);
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
-    this.reader = new Reader(app, this.log, () => this.date.update());
+    this.reader = new Reader(app, this.log, 'seq', () => this.date.update());
     this.date = new StickyDate(this.scroller, () => this.openDate());
     this.links = new PinnedLinks(app);
     this.foot = h('div', { class: 'closed' });
@@ -150,7 +151,7 @@ export class ConversationView {
     const label = app.route.label ?? '';
     const is_other = this.label !== label;
     if (is_other) this.begin(label);
-    this.reader.follow(label, 'seq');
+    this.reader.follow(label);
     const thread = app.talk.open(label, app.route.thread);
     this.makeRoom(thread);
     const one = app.store.conversation(label);
@@ -317,8 +318,7 @@ export class ConversationView {
   send(message) {
     const { label } = this;
     if (label === null || !this.app.outbox.add({ ...message, to: label })) return false;
-    this.reader.markRead();
-    this.reader.skipToEnd();
+    this.reader.showSent();
     return true;
   }
 

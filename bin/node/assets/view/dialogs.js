@@ -59,7 +59,7 @@ export function closeAll() {
 }
 
 /**
- * @param {{title: string, text: string, act: string}} question
+ * @param {{title: string, text: string, act: string, is_safe?: boolean}} question
  * @returns {Promise<boolean>}
  */
 export async function confirm(question) {

@@ -4,6 +4,7 @@
 import { pause } from '../api.js';
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../messages/invalidation.js';
+import { followLink } from '../navigation/links.js';
 import { findPeople, knownPeople, matchesName, matchesPerson } from '../people/people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
 import { directPartners, knownChannels, matchingViews, recentConversations } from '../navigation/switcher.js';
@@ -293,7 +294,7 @@ class Finder {
     }
     if (item.message || item.view) {
       this.element.close();
-      location.hash = item.view ? `#/${item.view}` : hitPath(item.message);
+      followLink(this.app, item.view ? `#/${item.view}` : hitPath(item.message));
       return;
     }
     if (this.picked !== null) {

@@ -1,6 +1,5 @@
 // How long messages are kept: the times to choose from, and a question before any message is deleted by them.
 
-import { h } from '../dom.js';
 import { t } from '../words.js';
 import { kept } from './audit.js';
 import { confirm } from './dialogs.js';
@@ -8,10 +7,10 @@ import { consequences } from '../undo/undo.js';
 
 const TIMES_S = [30 * 86_400, 90 * 86_400, 365 * 86_400];
 
-/** The times as options; for ever, which is no time, comes last. @param {number | undefined} now in seconds */
+/** The times as pairs of value and label; for ever, which is no time, comes last. @param {string} now in seconds */
 export function times(now) {
-  const all = [...new Set([...TIMES_S, now, undefined])].sort((one, other) => one - other);
-  return all.map((seconds) => h('option', { value: seconds ?? 'forever', selected: seconds === now }, kept(seconds)));
+  const all = [...new Set([...TIMES_S, Number(now) || undefined, undefined])].sort((one, other) => one - other);
+  return all.map((seconds) => [String(seconds ?? 'forever'), kept(seconds)]);
 }
 
 /** Asks before a retention period that may delete messages. @param {import('../app.js').App} app @param {string} time */

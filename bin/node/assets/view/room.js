@@ -7,6 +7,8 @@ import { t } from '../words.js';
 import { HoldNote } from '../admin/legal_hold.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
+import { LiveForm, choiceField, numbers } from '../ui/live_form.js';
+import { PendingNote } from '../undo/undo.js';
 
 const MIB = 1 << 20;
 const FILE_BYTES = [10, 25, 50, 100, 250, 500, 1024].map((many) => many * MIB);
@@ -16,17 +18,21 @@ export class Room {
   /** @param {import('../app.js').App} app @param {() => void} onRetention */
   constructor(app, onRetention) {
     this.app = app;
-    const choice = (testid, key) => h('select', { 'data-testid': testid, onchange: ({ target }) => this.take({ [key]: Number(target.value) }) });
-    this.each = choice('file-bytes', 'file_bytes');
-    this.all = choice('all-bytes', 'all_bytes');
-    this.keeping = h('select', { 'data-testid': 'file-retention', onchange: ({ target }) => this.keep(target.value).then(onRetention) });
+    [this.each, this.all, this.keeping] = ['file-bytes', 'all-bytes', 'file-retention'].map((testid) => h('select', { 'data-testid': testid }));
+    const limit = (name, select, key, offered) => new LiveForm(name, { [key]: choiceField(select, numbers(offered, size)) }, (change) => this.put({ [key]: Number(change[key]) }));
+    this.forms = [
+      limit('file-bytes', this.each, 'file_bytes', FILE_BYTES),
+      limit('all-bytes', this.all, 'all_bytes', ALL_BYTES),
+      new LiveForm('file-retention', { retention: choiceField(this.keeping, times) }, async (change) => (await isMeant(app, change.retention)) && this.put(change).then(onRetention)),
+    ];
+    this.shorter = new PendingNote(app, 'file_retention');
     this.used = h('small', { class: 'muted', 'data-testid': 'file-usage' });
     this.warning = h('p', { class: 'notice', 'data-testid': 'file-warning', hidden: true });
     this.space = h('p', { class: 'notice', 'data-testid': 'space-warning', hidden: true });
     this.hold = new HoldNote(app, t('hold.files'));
     this.largest = h('ul', { class: 'largest' });
     this.error = h('p', { class: 'error', role: 'alert' });
-    const line = (key, select) => h('label', { class: 'choice' }, h('span', {}, t(key)), select);
+    const line = (key, select, form) => h('div', form.onChange, h('label', { class: 'choice' }, h('span', {}, t(key)), select), form.result);
     this.element = h(
       'div',
       { class: 'panel' },
@@ -34,44 +40,27 @@ export class Room {
       this.used,
       this.warning,
       this.hold.element,
-      line('room.each', this.each),
-      line('room.all', this.all),
+      line('room.each', this.each, this.forms[0]),
+      line('room.all', this.all, this.forms[1]),
       this.space,
-      line('room.keeping', this.keeping),
+      line('room.keeping', this.keeping, this.forms[2]),
+      this.shorter.element,
       this.largest,
       this.error,
     );
   }
 
   async load() {
-    await this.take(null);
-  }
-
-  async keep(retention) {
-    await this.take((await isMeant(this.app, retention)) ? { retention } : null);
-  }
-
-  /** Changes what holds, or looks what does. @param {object | null} change */
-  async take(change) {
-    const ask = () => this.app.api.call(change ? 'PATCH' : 'GET', '/v1/admin/files', change ?? undefined);
     tellError(this.error, null);
-    try {
-      this.draw(await ask());
-    } catch (error) {
-      tellError(this.error, error);
-      // What could not be changed is shown as it is.
-      if (change) await this.app.get('/v1/admin/files').then((files) => this.draw(files), () => {});
-    }
+    await this.app.get('/v1/admin/files').then((files) => this.draw(files), (error) => tellError(this.error, error));
+  }
+
+  async put(change) {
+    this.draw(await this.app.api.call('PATCH', '/v1/admin/files', change));
   }
 
   draw({ file_bytes, all_bytes, retention, files, bytes, percent, warning, node_lacking_space, largest }) {
-    const fill = (select, known, now) => {
-      const choices = [...new Set([...known, now])].sort((one, other) => one - other);
-      select.replaceChildren(...choices.map((many) => h('option', { value: many, selected: many === now }, size(many))));
-    };
-    fill(this.each, FILE_BYTES, file_bytes);
-    fill(this.all, ALL_BYTES, all_bytes);
-    this.keeping.replaceChildren(...times(retention));
+    for (const form of this.forms) form.draw({ file_bytes: String(file_bytes), all_bytes: String(all_bytes), retention: String(retention ?? 'forever') });
     for (const select of [this.each, this.all, this.keeping]) set(select, 'disabled', !['owner', 'admin'].includes(this.app.team.role ?? ''));
     say(this.used, t('room.used', { n: files, used: size(bytes), all: size(all_bytes) }));
     say(this.warning, warning ? t(this.app.team.legal_hold ? 'hold.files_full' : 'room.warning', { n: percent ?? Math.floor((100 * bytes) / all_bytes) }) : '');

@@ -10,7 +10,8 @@ import { LinkSettings } from '../admin/link_settings.js';
 import { Policies } from '../admin/policies.js';
 import { Room } from './room.js';
 import { TEAM_NAME_MAX } from '../admin/setup.js';
-import { UndoSetting } from '../undo/undo.js';
+import { LiveForm, choiceField, numbers, textField } from '../ui/live_form.js';
+import { PendingNote, UndoSetting } from '../undo/undo.js';
 
 const WAYS = ['invite', 'open', 'closed'];
 const ERASING_S = [3_600, 86_400, 7 * 86_400, 30 * 86_400];
@@ -19,13 +20,24 @@ export class Rules {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
+    /** Counts the responses, so that a slow one does not replace a later one. */
+    this.turn = 0;
     this.name = h('input', { 'data-testid': 'team-name', required: true, maxlength: TEAM_NAME_MAX, dir: 'auto', id: 'team-name' });
-    const rename = (event) => (event.preventDefault(), this.put({ name: this.name.value.trim() }));
     const save = h('button', { type: 'submit', 'data-testid': 'team-name-save' }, t('channel.save'));
-    this.naming = h('form', { class: 'panel', onsubmit: rename }, h('label', { for: 'team-name' }, h('b', {}, t('setup.name'))), h('div', { class: 'inline-form' }, this.name, save));
-    this.joining = h('fieldset', { class: 'panel ways' }, h('legend', {}, t('account.joining')), ...WAYS.map((way) => this.way(way)));
-    this.erasing = h('select', { 'data-testid': 'erase-within', onchange: ({ target }) => this.put({ erase_within: Number(target.value) }) });
-    this.keeping = h('select', { 'data-testid': 'retention', onchange: () => this.keep() });
+    const ways = WAYS.map((way) => h('input', { type: 'radio', name: 'registration', value: way, 'data-testid': `registration-${way}` }));
+    const registration = { read: () => ways.find((way) => way.checked)?.value ?? '', write: (value) => ways.forEach((way) => (way.checked = way.value === value)) };
+    this.erasing = h('select', { 'data-testid': 'erase-within' });
+    this.keeping = h('select', { 'data-testid': 'retention' });
+    const forms = (this.forms = {
+      name: new LiveForm('team-name', { name: textField(this.name) }, ({ name }) => this.put({ name: name.trim() })),
+      joining: new LiveForm('registration', { registration }, (change) => this.put(change)),
+      erasing: new LiveForm('erase-within', { seconds: choiceField(this.erasing, numbers(ERASING_S, within)) }, ({ seconds }) => this.put({ erase_within: Number(seconds) })),
+      keeping: new LiveForm('retention', { retention: choiceField(this.keeping, times) }, async (change) => (await isMeant(app, change.retention)) && this.put(change)),
+    });
+    this.naming = h('form', { class: 'panel', ...forms.name.onSubmit }, h('label', { for: 'team-name' }, h('b', {}, t('setup.name'))), h('div', { class: 'inline-form' }, this.name, save), forms.name.result);
+    this.joining = h('fieldset', { class: 'panel ways', ...forms.joining.onChange }, h('legend', {}, t('account.joining')), ...ways.map(wayLine), forms.joining.result);
+    this.shorter = new PendingNote(app, 'retention');
+    const setting = (form, title, note, select, ...more) => h('div', { class: 'panel setting', ...form.onChange }, h('label', { class: 'choice' }, h('span', {}, h('b', {}, t(title)), note), select), form.result, ...more);
     this.erasing_note = h('small', { class: 'muted' });
     this.keeping_note = h('small', { class: 'muted' });
     this.usage = h('ul', { class: 'usage', 'data-testid': 'usage' });
@@ -34,45 +46,42 @@ export class Rules {
     this.room = new Room(app, () => this.undo.pending.load());
     this.hold = new HoldSetting(app, () => this.undo.pending.load());
     this.links = new LinkSettings(app, (settings) => this.put(settings));
-    this.policies = new Policies(app);
+    this.policies = new Policies(app, (settings) => this.put(settings).then(() => void app.auth.loadSetup()));
     this.error = h('p', { class: 'error', role: 'alert' });
     this.element = h(
       'div',
-      { class: 'stack' },
+      { class: 'stack team-settings' },
+      this.error,
       this.naming,
       this.joining,
       this.notice,
       this.policies.element,
       this.links.element,
       this.hold.element,
-      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), this.erasing_note), this.erasing),
-      h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.keeping')), this.keeping_note), this.keeping),
+      setting(forms.erasing, 'rules.erasing', this.erasing_note, this.erasing),
+      setting(forms.keeping, 'rules.keeping', this.keeping_note, this.keeping, this.shorter.element),
       this.undo.element,
       this.room.element,
       h('div', { class: 'panel choice' }, h('b', {}, t('rules.usage')), this.usage),
-      this.error,
-    );
-  }
-
-  /** One answer to who may join. */
-  way(way) {
-    const choose = () => this.put({ registration: way });
-    return h(
-      'label',
-      { class: 'check' },
-      h('input', { type: 'radio', name: 'registration', value: way, 'data-testid': `registration-${way}`, onchange: choose }),
-      h('span', {}, h('b', {}, t(`rules.${way}`)), h('small', { class: 'muted' }, t(`rules.${way}.text`))),
     );
   }
 
   forget() {
+    this.resetForms();
     this.policies.forget();
     this.undo.pending.forget();
     show(this.notice, false);
     tellError(this.error, null);
   }
 
+  resetForms() {
+    for (const form of [...Object.values(this.forms), ...this.policies.forms, ...this.room.forms, this.links.previews, this.links.calls, this.undo.form]) form.reset();
+  }
+
   update() {
+    if (this.version !== this.app.team.settings_version) this.refresh();
+    this.shorter.update();
+    this.room.shorter.update();
     this.policies.update();
     this.hold.update();
     this.room.hold.update();
@@ -82,10 +91,10 @@ export class Rules {
   }
 
   load() {
-    this.room.load();
+    this.resetForms();
     this.app.auth.loadSetup();
     this.app.team.usage().then((items) => this.count(items), () => this.count([]));
-    return this.take(() => this.app.team.settings());
+    this.refresh();
   }
 
   /** What there is, and how much fits. */
@@ -95,23 +104,22 @@ export class Rules {
     this.usage.replaceChildren(...items.map(told).filter(Boolean).map((text) => h('li', {}, text)));
   }
 
-  async keep() {
-    const retention = this.keeping.value;
-    await this.take(async () => ((await isMeant(this.app, retention)) ? this.app.team.set({ retention }) : this.app.team.settings()));
+  async put(settings) {
+    const saved = await this.app.team.set(settings);
+    this.turn += 1;
+    this.draw(saved);
   }
 
-  put(settings) {
-    return this.take(() => this.app.team.set(settings));
-  }
-
-  async take(ask) {
-    tellError(this.error, null);
+  async refresh() {
+    const turn = (this.turn += 1);
+    this.version = this.app.team.settings_version;
+    this.room.load();
     try {
-      this.draw(await ask());
+      const settings = await this.app.team.settings();
+      tellError(this.error, null);
+      if (turn === this.turn) this.draw(settings);
     } catch (error) {
       tellError(this.error, error);
-      // What could not be changed is shown as it is.
-      await this.app.team.settings().then((settings) => this.draw(settings), () => {});
     }
   }
 
@@ -119,13 +127,17 @@ export class Rules {
     this.undo.draw(undo_within);
     this.policies.draw(policies);
     this.links.draw(policies);
-    if (document.activeElement !== this.name) this.name.value = name || this.app.team.name;
-    for (const input of this.joining.querySelectorAll('input')) input.checked = input.value === registration;
-    const choices = [...new Set([...ERASING_S, erase_within])].sort((one, other) => one - other);
-    this.erasing.replaceChildren(...choices.map((seconds) => h('option', { value: seconds, selected: seconds === erase_within }, within(seconds))));
-    this.keeping.replaceChildren(...times(retention));
+    this.forms.name.draw({ name: name || this.app.team.name });
+    this.forms.joining.draw({ registration });
+    this.forms.erasing.draw({ seconds: String(erase_within) });
+    this.forms.keeping.draw({ retention: String(retention ?? 'forever') });
     for (const one of [this.erasing, this.keeping]) set(one, 'disabled', this.app.team.role !== 'owner');
     say(this.notice, notice ? t('rules.notice') : '');
     show(this.notice, Boolean(notice));
   }
+}
+
+/** One answer to who may join. @param {HTMLInputElement} radio */
+function wayLine(radio) {
+  return h('label', { class: 'check' }, radio, h('span', {}, h('b', {}, t(`rules.${radio.value}`)), h('small', { class: 'muted' }, t(`rules.${radio.value}.text`))));
 }

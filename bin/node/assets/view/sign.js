@@ -138,6 +138,7 @@ export class SignView {
     this.fail(null);
     this.sso.reset();
     this.directory.reset();
+    this.app.auth.checkTicket();
     // Once it is shown.
     queueMicrotask(() => this.focus());
   }

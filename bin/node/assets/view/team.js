@@ -2,6 +2,7 @@
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { hasLevel19 } from '../connection/levels.js';
+import { loadAtLeast } from '../connection/pagination.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -130,8 +131,10 @@ class People {
     const turn = (this.turn += 1);
     this.version = this.app.members_version;
     try {
-      const page = await this.app.get(`/v1/users?${query}${chosen}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`);
+      const path = `/v1/users?${query}${chosen}&limit=50`;
+      const page = await loadAtLeast(this.app, path, after, !after && path === this.path ? this.items.length : 0);
       if (turn !== this.turn) return;
+      this.path = path;
       this.items = after ? [...this.items, ...page.items] : page.items;
       this.next = page.next;
     } catch (error) {

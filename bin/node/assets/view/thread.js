@@ -26,7 +26,7 @@ export class ThreadView {
       up: () => this.log.steps.enter(),
       place: () => ({ reply_to: this.parent(), thread_only: this.is_thread_only }),
     });
-    this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
+    this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send', onchange: () => this.setAlso(this.also.checked) });
     this.also_text = h('span', {});
     this.also_row = h('label', { class: 'check also-send' }, this.also, this.also_text);
     this.composer.element.append(this.also_row);
@@ -42,7 +42,7 @@ export class ThreadView {
     this.scroller = this.log.element;
     this.top = h('p', { class: 'top muted', hidden: true }, t('talk.earlier'));
     this.scroller.prepend(this.top);
-    this.reader = new Reader(app, this.log);
+    this.reader = new Reader(app, this.log, 'reply');
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
@@ -64,11 +64,12 @@ export class ThreadView {
       this.thread = thread;
       this.element.replaceChildren(...this.parts);
       this.reader.open(thread);
-      if (this.composer.draft !== `${label}/${seq}`) this.also.checked = false;
+      const is_same = this.composer.draft === `${label}/${seq}`;
       this.composer.use(label, seq);
+      if (!is_same) this.setAlso(app.drafts.has(`${label}/${seq}`) && app.drafts.has(`${label}/${seq}|also`));
       set(this.close, 'href', path(label));
     }
-    this.reader.follow(`${label}/${seq}`, 'reply');
+    this.reader.follow(`${label}/${seq}`);
     const { may_write, may_start, may_act } = rights(app, label);
     const name = visible(app.placeName(label));
     const is_shown = may_write && root !== undefined;
@@ -102,6 +103,12 @@ export class ThreadView {
     return this.app.store.unsent(label, readable).filter((item) => ids.has(item.reply_to ?? ''));
   }
 
+  /** The choice is a part of the draft. @param {boolean} is_on */
+  setAlso(is_on) {
+    this.also.checked = is_on;
+    this.app.drafts.set(`${this.composer.draft}|also`, is_on ? 'on' : '');
+  }
+
   get is_thread_only() {
     return !this.also.checked;
   }
@@ -128,9 +135,8 @@ export class ThreadView {
   send(message) {
     const reply = { ...message, to: this.thread?.label, reply_to: message.reply_to ?? this.parent(), thread_only: this.is_thread_only };
     if (!this.thread || !this.app.outbox.add(reply)) return false;
-    this.also.checked = false;
-    this.reader.markRead();
-    this.reader.skipToEnd();
+    this.setAlso(false);
+    this.reader.showSent();
     return true;
   }
 

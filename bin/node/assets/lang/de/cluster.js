@@ -11,6 +11,7 @@ export const CLUSTER = {
   'cluster.asking': 'Clusterstatus wird geladen …',
   'cluster.silent': 'Kein Knoten antwortet.',
   'cluster.how': 'Der Cluster {how}.',
+  'cluster.down': 'Nicht erreichbar: {nodes}.',
   'cluster.lost': 'Kein Quorum: Schreiben ist erst wieder möglich, wenn genug Knoten laufen.',
   'cluster.remarks': 'Hinweise',
   'cluster.nodes': 'Knoten',

@@ -117,7 +117,7 @@ export const ERRORS = {
     'Diesem Knoten fehlt seal.key, daher kann er Geheimnisse weder speichern noch lesen. Wende dich an den Betreiber des Servers.',
   'error.second_factor_required': 'Gib den Code aus deiner Authenticator-App oder einen Wiederherstellungscode ein.',
   'error.second_factor_invalid':
-    'Dieser Code ist falsch oder wurde bereits verwendet. Warte auf den nächsten und prüfe die Uhr deines Geräts.',
+    'Dieser Code ist falsch oder wurde bereits verwendet. Ein Wiederherstellungscode gilt nur einmal. Bei einer App warte auf den nächsten Code und prüfe die Uhr deines Geräts.',
   'error.second_factor_locked':
     'Zu viele falsche Codes. Versuche es später noch einmal oder verwende einen Wiederherstellungscode. Details: {said}',
   'error.enrollment_required': 'Richte zuerst die Zwei-Faktor-Authentifizierung für dein eigenes Konto ein.',

@@ -269,6 +269,7 @@ export const MESSAGES = {
   'call.join': 'Senden und teilnehmen',
   'call.message': 'Anruf gestartet: {url}',
   'previews.remove': 'Linkvorschauen entfernen',
+  'call.listed': 'Anruf',
   'call.link': 'Anruf beitreten',
   'call.incoming': 'Eingehender Anruf',
   'call.incoming.group': 'Gruppenanruf mit {people}',

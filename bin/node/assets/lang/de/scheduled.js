@@ -91,6 +91,7 @@ export const SCHEDULED = {
   'scheduled.repeats.weekday': 'Wiederholt sich montags bis freitags',
   'scheduled.repeats.week': 'Wiederholt sich wöchentlich',
   'scheduled.now': 'Jetzt senden',
+  'scheduled.reply': 'Antwort in einem Thread',
   'scheduled.all': 'Alle {count} geplanten Nachrichten anzeigen',
   'error.remind_others':
     'Erinnerungen sind nur für dich selbst oder einen Kanal. Um eine Person zu erinnern, schreibe ihr eine Nachricht und wähle „Später senden“.',

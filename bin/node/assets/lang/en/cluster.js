@@ -11,6 +11,7 @@ export const CLUSTER = {
   'cluster.asking': 'Loading cluster status …',
   'cluster.silent': 'No node is responding.',
   'cluster.how': 'The cluster {how}.',
+  'cluster.down': 'Not reachable: {nodes}.',
   'cluster.lost': 'No quorum: writes are unavailable until enough nodes are back.',
   'cluster.remarks': 'Notices',
   'cluster.nodes': 'Nodes',

@@ -108,7 +108,7 @@ export const ERRORS = {
   'error.no_seal_key': 'This node has no seal.key, so it cannot store or read secrets. Contact the server’s operator.',
   'error.second_factor_required': 'Enter the code from your authenticator app, or a recovery code.',
   'error.second_factor_invalid':
-    'This code is wrong or has already been used. Wait for the next one, and check your device’s clock.',
+    'This code is wrong or has already been used. A recovery code works only once. With an app, wait for the next code, and check your device’s clock.',
   'error.second_factor_locked': '{said} A recovery code still works.',
   'error.enrollment_required': 'Set up two-factor authentication for your own account first.',
   'error.no_second_factor': 'This account does not use two-factor authentication.',

@@ -265,6 +265,7 @@ export const MESSAGES = {
   'call.join': 'Post and join',
   'call.message': 'Started a call: {url}',
   'previews.remove': 'Remove link previews',
+  'call.listed': 'Call',
   'call.link': 'Join call',
   'call.incoming': 'Incoming call',
   'call.incoming.group': 'Group call with {people}',

@@ -91,6 +91,7 @@ export const SCHEDULED = {
   'scheduled.repeats.weekday': 'Repeats Monday to Friday',
   'scheduled.repeats.week': 'Repeats every week',
   'scheduled.now': 'Send now',
+  'scheduled.reply': 'Reply in a thread',
   'scheduled.all': 'See all {count} scheduled messages',
   'error.remind_others':
     'Reminders are only for yourself or a channel. To remind a person, write them a message and choose Send later.',
