@@ -3,7 +3,6 @@
 export default {
   printWidth: 120,
   singleQuote: true,
-  // Tests search the files in `lang/` for quoted keys.
   quoteProps: 'preserve',
   embeddedLanguageFormatting: 'off',
   overrides: [{ files: '../../**/*.mjs', options: { singleQuote: false } }],

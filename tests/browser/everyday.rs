@@ -40,6 +40,11 @@ async fn forms_keep_the_changes_of_other_devices_and_show_their_results() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_main_screens_are_whole_in_every_language() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "translations", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_message_box_acts_on_the_right_thing() {
     run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "message_box", Value::Null).await;
 }

@@ -144,6 +144,7 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/advice",
         "bin/bounded-read",
         "bin/node",
+        "bin/node/catalogs",
         "bin/node/machine",
         "bin/node/engine",
         "bin/node/http",

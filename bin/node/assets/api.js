@@ -45,6 +45,8 @@ export class ApiError extends Error {
     this.status = status;
     this.code = code;
     this.hint = hint;
+    /** The values in the message. @type {Record<string, string> | undefined} */
+    this.details = undefined;
     /** How long the node asks to wait. @type {number | undefined} */
     this.wait_ms = undefined;
   }
@@ -125,7 +127,7 @@ export class Api {
         if (failure === null) continue;
         error = failure;
       }
-      const again = isPassing(error) && error.code !== 'sso_unavailable' && !/the feature level is held/.test(error.message);
+      const again = isPassing(error) && error.code !== 'sso_unavailable' && error.details?.cause !== 'level_held';
       const wait_ms = error.wait_ms ?? Math.min(PAUSE_MS * tries, PAUSE_MAX_MS) * (0.5 + Math.random());
       if (!again || performance.now() + wait_ms > until) throw error;
       // A node that was lost, or can do nothing, is left; one that asks to wait is waited for.
@@ -180,8 +182,8 @@ export class Api {
     this.clock.hear(answer.headers.get('Holdfast-Time'));
     this.index = Math.max(this.index, Number(answer.headers.get('Holdfast-Index')));
     if (answer.ok) return { json, index: answer.headers.get('Holdfast-Index'), headers: answer.headers };
-    const { code = 'unknown', message = '', hint = '' } = json?.error ?? {};
-    const error = new ApiError(answer.status, code, message, hint);
+    const { code = 'unknown', message = '', hint = '', details } = json?.error ?? {};
+    const error = Object.assign(new ApiError(answer.status, code, message, hint), { details });
     const after_s = Number(answer.headers.get('Retry-After'));
     if (answer.status === 429 && after_s > 0) error.wait_ms = after_s * 1000;
     return error;

@@ -7,30 +7,35 @@ import { pollUnjoinedChannel } from './channels/unjoined.js';
 import { closePanelsOnBack } from './navigation/back.js';
 import { noticeSurvivedFailures } from './cluster/failure_notice.js';
 import { prepareSound } from './notifications/sound.js';
+import { followLanguage, loadLanguage } from './language/catalogs.js';
 import { Page } from './view/page.js';
 import { applyTheme } from './account/theme.js';
 import { followVisualViewport } from './ui/viewport.js';
-import { speakAsWanted, t } from './words.js';
+import { t } from './words.js';
 
 applyTheme();
 const told = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
 const app = new App({ own: location.origin, nodes: told.split(' ').filter(Boolean) });
-speakAsWanted();
-let page = new Page(app);
-document.body.append(page.element);
-app.onLanguage = () => {
-  page.remove();
-  page = new Page(app);
+loadLanguage().then(start);
+
+function start() {
+  let page = new Page(app);
   document.body.append(page.element);
-};
-offerFresh(app);
-noticeSurvivedFailures(app);
-pollUnjoinedChannel(app);
-closePanelsOnBack(app);
-followVisualViewport();
-prepareSound();
-watchDate(() => (app.dispatch({ type: 'new_day' }), app.tell()));
-app.push.startAfterFirstRender();
-// These are the newest browser features that the web client needs. Without them, uploads would hang and no menu would open.
-if (globalThis.AbortSignal?.any && document.body.showPopover) app.start();
-else document.body.replaceChildren(Object.assign(document.createElement('p'), { className: 'unsupported', textContent: t('browser.old') }));
+  app.onLanguage = () => {
+    page.remove();
+    page = new Page(app);
+    document.body.append(page.element);
+  };
+  followLanguage(app);
+  offerFresh(app);
+  noticeSurvivedFailures(app);
+  pollUnjoinedChannel(app);
+  closePanelsOnBack(app);
+  followVisualViewport();
+  prepareSound();
+  watchDate(() => (app.dispatch({ type: 'new_day' }), app.tell()));
+  app.push.startAfterFirstRender();
+  // These are the newest browser features that the web client needs. Without them, uploads would hang and no menu would open.
+  if (globalThis.AbortSignal?.any && document.body.showPopover) app.start();
+  else document.body.replaceChildren(Object.assign(document.createElement('p'), { className: 'unsupported', textContent: t('browser.old') }));
+}

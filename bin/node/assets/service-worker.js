@@ -25,8 +25,8 @@ const DOWNLOAD_TIMEOUT_MS = 15_000;
 /** The database of `offline/database.js`, which exists only while it has a snapshot. */
 const SNAPSHOT_DATABASE = 'holdfast-snapshot';
 const RESUBSCRIBE_TAG = 'holdfast-resubscribe';
-/** The contents of `lang/worker.json`, which the node puts in front of this script. */
-const { texts } = /** @type {{texts: Record<string, {resubscribe: string}>}} */ (/** @type {unknown} */ (self));
+/** The text `notification.resubscribe` of each catalog, which the node puts in front of this script. */
+const { texts } = /** @type {{texts: Record<string, string>}} */ (/** @type {unknown} */ (self));
 
 worker.addEventListener('install', (event) => {
   worker.skipWaiting();
@@ -148,8 +148,9 @@ async function showPush(payload) {
 /** Asks the user to open the app, because only the page can register a new subscription with the nodes. */
 async function askToResubscribe() {
   // The worker cannot read the page's language setting, so it uses the browser's language.
-  const lang = Object.keys(texts).find((code) => worker.navigator.language.startsWith(code)) ?? 'en';
-  const options = { body: texts[lang].resubscribe, tag: RESUBSCRIBE_TAG, lang, icon: NOTIFICATION_ICON };
+  const lang =
+    Object.keys(texts).find((code) => code.split('-')[0] === worker.navigator.language.split('-')[0]) ?? 'en';
+  const options = { body: texts[lang], tag: RESUBSCRIBE_TAG, lang, icon: NOTIFICATION_ICON };
   // This fails if the subscription ended because the user blocked notifications.
   await worker.registration.showNotification('Holdfast', options).catch(() => {});
 }

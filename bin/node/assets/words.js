@@ -1,59 +1,45 @@
 // What the page says, in the language of whoever looks.
 //
-// Every text stands in a file of `lang/`, under its key; another language is another such file and a
-// line in `LANGUAGES`. In a text `{name}` stands for a value, and where a text depends on a number it
-// has the forms that the language has, by the names of `Intl.PluralRules`.
+// Each language is a flat JSON file in `lang/`. In a text `{name}` stands for a value. A text that depends on the number
+// `{n}` has a key for each form of the language, which ends in `_` and a category of `Intl.PluralRules`.
+// `language/catalogs.js` loads them.
 
-import { DE } from './lang/de.js';
-import { EN } from './lang/en.js';
+import ENGLISH from './lang/en.json' with { type: 'json' };
 
-/** By their codes. @type {Map<string, Record<string, any>>} */
-export const LANGUAGES = new Map([['en', EN], ['de', DE]]);
-const KEPT = 'holdfast-language';
 /** What nodes put into words themselves is in this language. */
 const NODES_SPEAK = 'en';
+const PLURAL = /_(zero|one|two|few|many|other)$/;
 
-const spoken = { code: 'en', locale: /** @type {string | undefined} */ (undefined), plurals: new Intl.PluralRules('en') };
-
-/**
- * The first of these languages that the page speaks, else English.
- * @param {readonly string[]} wanted as browsers name them
- */
-export function chosen(wanted) {
-  return wanted.map((one) => one.toLowerCase().split('-')[0]).find((code) => LANGUAGES.has(code)) ?? 'en';
-}
+const spoken = { code: 'en', texts: /** @type {Record<string, string>} */ ({}), locale: /** @type {string | undefined} */ (undefined), plurals: new Intl.PluralRules('en') };
+const ENGLISH_PLURALS = spoken.plurals;
 
 /**
  * From now on this language is spoken.
  * @param {string} code
- * @param {readonly string[]} wanted times and numbers are written as in the first of these that fits
+ * @param {Record<string, string>} [texts] its catalog
+ * @param {readonly string[]} [wanted] times and numbers are written as in the first of these that fits
  */
-export function speak(code, wanted = []) {
+export function speak(code, texts = {}, wanted = []) {
   spoken.code = code;
-  spoken.locale = wanted.find((one) => one.toLowerCase().split('-')[0] === code) ?? code;
+  spoken.texts = texts;
+  spoken.locale = wanted.find((one) => one.toLowerCase().split('-')[0] === code.split('-')[0]) ?? code;
   spoken.plurals = new Intl.PluralRules(spoken.locale);
   document.documentElement.lang = code;
 }
 
-/** What somebody chose here before, else what the browser prefers. */
-export function speakAsWanted() {
-  const kept = keeper()?.getItem(KEPT) ?? '';
-  speak(LANGUAGES.has(kept) ? kept : chosen(navigator.languages), navigator.languages);
-}
-
-/** Chooses a language for this browser. @param {string} code */
-export function keep(code) {
-  keeper()?.setItem(KEPT, code);
-  speakAsWanted();
-}
-
-/** A browser may allow a page to keep nothing. */
-function keeper() {
-  try {
-    return localStorage;
-  } catch {
-    return null;
-  }
+/**
+ * Whether a translation has the placeholders of the English text. One from another build may not. Where English
+ * repeats the node's own words, a translation can use the error's details.
+ * @param {string} key
+ * @param {unknown} text
+ */
+export function fits(key, text) {
+  const forms = [ENGLISH[key.replace(PLURAL, '_one')], ENGLISH[key.replace(PLURAL, '_other')]];
+  if (typeof text !== 'string' || text === '' || forms.includes(undefined)) return false;
+  if (forms[0].includes('{said}')) return true;
+  const [own, one, other] = [text, ...forms].map((form) => form.match(/\{\w+\}/g) ?? []);
+  const isKnown = (name) => one.includes(name) || other.includes(name) || (name === '{said}' && key.startsWith('error.'));
+  return own.every(isKnown) && one.every((name) => own.includes(name) || !other.includes(name) || (name === '{n}' && PLURAL.test(key)));
 }
 
 /** @returns {string} */
@@ -73,18 +59,17 @@ export function locale() {
  * @returns {string}
  */
 export function t(key, values = {}) {
-  return filled(LANGUAGES.get(spoken.code)?.[key], values) ?? key;
+  return maybe(key, values) ?? key;
 }
 
 /** The text of a key, or null where there is none. */
 export function maybe(key, values = {}) {
-  return filled(LANGUAGES.get(spoken.code)?.[key], values);
+  const text = find(spoken.texts, spoken.plurals, key, values.n) ?? find(ENGLISH, ENGLISH_PLURALS, key, values.n);
+  return text?.replace(/\{(\w+)\}/g, (_, name) => String(values[name])) ?? null;
 }
 
-function filled(found, values) {
-  if (found === undefined) return null;
-  const text = typeof found === 'string' ? found : (found[spoken.plurals.select(values.n)] ?? found.other);
-  return text.replace(/\{(\w+)\}/g, (_, name) => String(values[name]));
+function find(texts, plurals, key, n) {
+  return Object.hasOwn(texts, key) ? texts[key] : (texts[`${key}_${plurals.select(n)}`] ?? texts[`${key}_other`]);
 }
 
 /** Are there words of a node's, in the language that is spoken? @param {string | undefined} said */
@@ -99,15 +84,8 @@ export function native(said) {
  */
 export function reason(error) {
   const said = error.message ? sentence(error.message) : t('error');
-  // Translations can repeat the parts of the node's message that are not words.
-  const [limit, term] = [/limit is (.+)$/, /`(.+)`/].map((pattern) => pattern.exec(error.message ?? '')?.[1]);
-  const key = `error.${error.code}`;
-  const [, node, size] = /node (\d+) is too full .* free (.+) on its host/.exec(error.message ?? '') ?? [];
-  if (size) return t('error.disk_full.host', { node, size });
-  if (/because your account was rescued/.test(error.message ?? '')) return t('reset.ended.rescue');
-  const [, credential, name] = /because your (password|second factor) was .*@(\S+) at /.exec(error.message ?? '') ?? [];
-  if (name) return t(credential === 'password' ? 'reset.ended.password' : 'reset.ended.second_factor', { name });
-  return ((limit || term) && maybe(`${key}.detail`, { said, limit, term })) || (maybe(key, { said, status: error.status }) ?? said);
+  const [key, { details }] = [`error.${error.code}`, error];
+  return (details && maybe(`${key}.${details.cause ?? 'detail'}`, { ...details, said })) ?? maybe(key, { said, status: error.status }) ?? said;
 }
 
 /** With a capital letter, a full stop, and quotation marks for backticks. */

@@ -56,6 +56,7 @@ fn main() -> Result<()> {
     let (head, rest) = page.split_at(last + end + 1);
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo names OUT_DIR")?);
     fs::write(out.join("assets.rs"), asset_table(&files)?)?;
+    fs::write(out.join("catalogs.rs"), compressed_catalogs(assets, &files, &out)?)?;
     fs::write(out.join("head.html"), head)?;
     fs::write(out.join("rest.html"), rest)?;
     fs::write(
@@ -83,6 +84,26 @@ fn brotli_blocks(text: &str) -> Result<Vec<u8>> {
     let mut blocks = Vec::new();
     brotli::BrotliCompress(&mut text.as_bytes(), &mut blocks, &parameters)?;
     Ok(blocks)
+}
+
+/// Compresses the catalogs into `out`, and returns a Rust expression with the code and the content of each. English is
+/// part of the page.
+fn compressed_catalogs(assets: &Path, files: &[String], out: &Path) -> Result<String> {
+    let parameters = brotli::enc::BrotliEncoderParams {
+        quality: COMPRESSION_LEVEL.into(),
+        ..Default::default()
+    };
+    let codes = files.iter().filter_map(|name| name.strip_prefix("lang/")?.strip_suffix(".json"));
+    let mut rows = Vec::new();
+    for code in codes.filter(|code| *code != "en") {
+        let mut source = fs::File::open(assets.join(format!("lang/{code}.json")))?;
+        let mut compressed = fs::File::create(out.join(format!("{code}.br")))?;
+        brotli::BrotliCompress(&mut source, &mut compressed, &parameters)?;
+        rows.push(format!(
+            "({code:?}, include_bytes!(concat!(env!(\"OUT_DIR\"), \"/{code}.br\")))"
+        ));
+    }
+    Ok(format!("&[{}]", rows.join(",\n")))
 }
 
 /// Returns the sorted paths of the files under `prefix`, without hidden files such as an editor's.
@@ -177,6 +198,9 @@ impl Modules<'_> {
                     at + 1
                 )
                 .into());
+            } else if let Some((target, from)) = json_import(line) {
+                let json = without_comments(&(self.read)(&resolve(name, from))?);
+                body.push_str(&format!("const {target} = {};\n", json.trim_end()));
             } else if line.starts_with("import ") {
                 let mut statement = line.to_owned();
                 while !statement.ends_with(';') {
@@ -250,6 +274,11 @@ fn import(line: &str) -> Option<(Vec<&str>, &str)> {
     let is_supported = from.starts_with('.') && !names.contains(" as ");
     let names = names.split(',').map(str::trim).filter(|name| !name.is_empty());
     is_supported.then(|| (names.collect(), from))
+}
+
+/// Parses `import A from './a.json' with { type: 'json' };` into its name and its path.
+fn json_import(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("import ")?.strip_suffix("' with { type: 'json' };")?.split_once(" from '")
 }
 
 /// Returns the name that a declaration exports.

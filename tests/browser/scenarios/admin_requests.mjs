@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { inflateRawSync } from "node:zlib";
 
+import { speak } from "../stage/crowd.mjs";
 import { inspect, navigate } from "../stage/screen.mjs";
 import { upload } from "../stage/upload.mjs";
 import { eventually } from "../stage/wait.mjs";
@@ -320,6 +321,7 @@ async function readsAuditLog(ann, owner) {
 
 /** German has the longest labels, and a phone the least room for them. */
 async function worksInGerman(stage) {
+  await speak(await stage.account("ann").login(), "de");
   const ann = await stage.person(3, { phone: true, locale: "de-DE" });
   await ann.signIn("ann", stage.director.password);
   const marks = {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 
+import { speak } from "../stage/crowd.mjs";
 import { eventually } from "../stage/wait.mjs";
 
 /** @typedef {import("../stage/person.mjs").Person} Person */
@@ -120,6 +121,7 @@ async function lastMemberLeaves(ben, cleo) {
 
 /** @param {Stage} stage */
 async function ownerDeletesWithoutJoining(stage) {
+  await speak(await stage.account("ann").login(), "de");
   const ann = await stage.person(3, { locale: "de-DE" });
   await ann.signIn("ann", stage.director.password);
   await ann.find("#notes");

@@ -207,7 +207,7 @@ async function removesAddress(ben) {
   await ben.at("email-remove").click();
   await ben.at("confirm-password").filter({ visible: true }).fill(NEW_PASSWORD);
   await ben.at("email-remove-submit").click();
-  await ben.at("email-current").getByText("No confirmed address").waitFor();
+  await ben.at("email-current").getByText("Keine bestätigte Adresse").waitFor();
 }
 
 async function mailsClaimLink(stage, ann, owner, mailbox) {

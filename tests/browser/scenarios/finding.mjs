@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import { pair, times } from "../stage/crowd.mjs";
+import { pair, speak, times } from "../stage/crowd.mjs";
 import { inspect, navigate } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 
@@ -91,6 +91,7 @@ async function unreads(stage, ann, api, ben) {
   await row.getByText("2 replies").waitFor();
   assert.equal((await api.history("#general")).at(-1).text, "just like rain");
 
+  await speak(api, "de");
   const phone = await stage.person(1, { phone: true, locale: "de-DE" });
   await phone.signIn("ann", stage.director.password);
   await navigate(phone, "#/unreads");
@@ -104,6 +105,8 @@ async function unreads(stage, ann, api, ben) {
   );
   await inspect(phone, "unreads-german");
   await phone.page.context().close();
+  await speak(api, "en");
+  await ann.page.locator("html[lang=en]").waitFor();
 
   await ann.page.keyboard.press("Control+Shift+2");
   await ann.at("threads-view").getByTestId("feed-reply").click();

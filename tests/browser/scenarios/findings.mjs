@@ -1,5 +1,6 @@
 // A node dies while chat goes on: the owner's banner names it in each language, and leads to the steps.
 
+import { speak } from "../stage/crowd.mjs";
 import { inspect } from "../stage/screen.mjs";
 
 /** @param {any} stage */
@@ -11,7 +12,8 @@ export async function play(stage) {
     ["en", "Node 3 is down"],
     ["de", "Knoten 3 ist ausgefallen"],
   ]) {
-    await ann.page.evaluate((code) => localStorage.setItem("holdfast-language", code), language);
+    await speak(await stage.account("ann").login(), language);
+    await ann.page.locator(`html[lang="${language}"]`).waitFor();
     await ann.page.reload();
     await ann.at("banner").getByText(text).click();
     await ann

@@ -48,7 +48,7 @@ async function channel({ ann, api }) {
   await holds(ann, "channel-rename", "taken");
   await ann.at("channel-retention").selectOption("2592000");
   await ann.confirm();
-  await ann.at("pending-change").waitFor();
+  await ann.at("members-dialog").getByTestId("pending-change").waitFor();
   await inspect(ann, "form-channel");
   await ann.page.keyboard.press("Escape");
 }

@@ -14,7 +14,7 @@ export async function play(stage) {
   const owner = await stage.account("ann").register(ownerToken);
   await owner.must("POST", "/v1/channels", { name: "general" });
   await owner.send("#general", "a test message");
-  const [ann, phone] = await Promise.all([stage.person(1), stage.person(1, { phone: true, locale: "de-DE" })]);
+  const [ann, phone] = await Promise.all([stage.person(1), stage.person(1, { phone: true })]);
   for (const person of [ann, phone]) {
     await person.signIn("ann", password);
     await person.open("#general");
@@ -149,7 +149,7 @@ async function comesBack(phone) {
   await phone.sees("after the move");
   await eventually("the draft has left", async () => (await phone.at("composer").inputValue()) === "");
   await phone.at("messages").getByTestId("imported-tag").tap();
-  await phone.at("imported-note").getByText("Chat-Dienst").press("Escape");
+  await phone.at("imported-note").getByText("chat service").press("Escape");
   await phone.at("back").first().click();
   await phone.unread("#general", 0);
   await phone.open("#general-old");

@@ -27,6 +27,16 @@ export async function play(stage) {
   assert.match(await ann.at("composer").getAttribute("placeholder"), /^Message /, "it is remembered");
   assert.equal(await ann.page.locator("html").getAttribute("lang"), "en");
 
-  const french = await stage.person(2, { locale: "fr-FR" });
-  await french.at("sign-tab-up").getByText("Create account").waitFor();
+  const other = await stage.person(2, { locale: "is-IS" });
+  await other.at("sign-tab-up").getByText("Create account").waitFor();
+  await other.signIn("ann", password);
+  await ann.at("me").click();
+  await ann.at("language").selectOption("de");
+  await other.page.locator("html[lang=de]").waitFor();
+
+  // The page has stored its catalog.
+  await ann.page.locator("html[lang=de]").waitFor();
+  await ann.page.route(/assets\/lang/, (route) => route.abort());
+  await ann.page.reload();
+  await ann.at("sign-out").getByText("Abmelden").waitFor();
 }

@@ -22,7 +22,7 @@ export async function play(stage) {
   const callers = {};
   for (const name of ["ben", "cleo", "dora", "emil", "finn"]) callers[name] = await stage.account(name).register();
   await callers.ben.must("PATCH", "/v1/me", { display_name: "Ben Okafor" });
-  const [laptop, phone] = [await stage.person(1), await stage.person(2, { phone: true, locale: "de-DE" })];
+  const [laptop, phone] = [await stage.person(1), await stage.person(2, { phone: true })];
   await phone.page.addInitScript((aheadMs) => {
     const { now } = Date;
     Date.now = () => now() + aheadMs;
@@ -88,7 +88,7 @@ async function acceptOnOneDevice(scene, ben) {
   const call = await ben.send("@ann", `Started a call: ${url}`);
   for (const device of [laptop, tab, phone]) await ringsFor(device, url);
   assert.ok(await laptop.at("composer").evaluate((box) => box === document.activeElement), "typing goes on");
-  assert.match(await phone.at("incoming-call").innerText(), /Ben Okafor\s+Eingehender Anruf\s+Ablehnen\s+Annehmen/);
+  assert.match(await phone.at("incoming-call").innerText(), /Ben Okafor\s+Incoming call\s+Decline\s+Accept/);
   const playing = async () =>
     (await Promise.all([laptop, tab].map(({ page }) => page.evaluate(() => globalThis.notes)))).filter(Boolean).length;
   await eventually("the ringtone plays", playing);

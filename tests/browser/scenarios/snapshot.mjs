@@ -166,8 +166,9 @@ async function slowDevice({ ann, has }) {
   await ann.seesSent("the last words");
   await ann.page.context().setOffline(true);
   await eventually("it is written", () => has("the last words"));
+  // The capitals select the slow start.
   await ann.page.addInitScript(() => {
-    if (!location.search.includes("slow")) return;
+    if (location.hash !== "#/c/GENERAL") return;
     const { set } = Object.getOwnPropertyDescriptor(IDBTransaction.prototype, "oncomplete");
     Object.defineProperty(IDBTransaction.prototype, "oncomplete", {
       set(listener) {
@@ -175,7 +176,7 @@ async function slowDevice({ ann, has }) {
       },
     });
   });
-  await startOffline(ann, "?slow#/c/general");
+  await startOffline(ann, "#/c/GENERAL");
   await ann.sees("the last words");
   await startOffline(ann, "#/c/general");
   await goOnline(ann);

@@ -108,7 +108,7 @@ async function talksToSeveral(stage, ann, ben, cleo) {
   await ben.at("favourite").click();
   const account = await stage.account("ben").login();
   await eventually("the cluster keeps it, for other screens", async () => {
-    return Object.keys((await account.must("GET", "/v1/me/preferences")).items).length === 1;
+    return Object.keys((await account.must("GET", "/v1/me/preferences")).items).some((key) => key.startsWith("favourite:"));
   });
   // What was unread keeps its place while it is open.
   await ben.open("#welcome");
@@ -246,8 +246,5 @@ async function revokes(stage, ann, hash) {
   }
   await isFit(ann, "the log");
   const late = await stage.person(1, { hash });
-  await late.at("sign-name").fill("late");
-  await late.at("sign-password").fill(stage.director.password);
-  await late.at("sign-up").click();
-  await late.at("sign-error").getByText("invalid or has already been used. Ask whoever sent it for a new link").waitFor();
+  await late.at("sign-notice").getByText("invalid or has already been used. Ask whoever sent it for a new link").waitFor();
 }

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 
+import { speak } from "../stage/crowd.mjs";
 import { attach, boxHolds, inspect, navigate } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { fits } from "./phone.mjs";
@@ -25,6 +26,7 @@ export async function play(stage) {
     ["en-GB", "larger than the limit of 1 MB", "is not a valid date"],
     ["de-DE", "größer als das Limit von 1 MB", "„on:gestern“ ist in einer Suche nicht gültig. Die Filter"],
   ]) {
+    await speak(api, locale);
     const ann = await stage.person(1, { phone: true, locale, hash: "#/c/launch" });
     await ann.signIn("ann", stage.director.password);
     await ann.at("attach").waitFor();

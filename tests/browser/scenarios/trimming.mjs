@@ -47,6 +47,8 @@ export async function play(stage) {
   assert.equal((await ann.page.evaluate(() => String(getSelection()))).trim(), "last");
   await ann.say("mine");
   await ann.seesSent("mine");
+  await ann.page.keyboard.press("Escape");
+  await ann.unread("#general", 0);
   await isBounded();
 
   for (let page = 0; page < 5; page += 1) {

@@ -31,3 +31,8 @@ export async function scrollOn(person, end) {
   );
   await person.page.locator(`[data-testid="messages"]:not([data-${end}="${before}"])`).waitFor();
 }
+
+/** Chooses the language of all of an account's devices. */
+export function speak(account, code) {
+  return account.must("PUT", "/v1/me/preferences/language", { value: code });
+}

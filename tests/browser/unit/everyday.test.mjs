@@ -15,7 +15,7 @@ import {
 import { Nodes } from "../../../bin/node/assets/nodes.js";
 import { size } from "../../../bin/node/assets/text.js";
 import { noticeText } from "../../../bin/node/assets/channels/notice_line.js";
-import { LANGUAGES } from "../../../bin/node/assets/words.js";
+import { CATALOGS } from "../stage/catalogs.mjs";
 
 test("the most common passwords are refused", () => {
   for (const password of [
@@ -46,7 +46,11 @@ test("every rejection of the fold is translated", () => {
   const codes = [...source.matchAll(/^ {4}\w+: [A-Z]\w+, "([a-z_]+)"/gm)].map(([, code]) => code);
   assert.ok(codes.length > 100);
   assert.deepEqual(
-    codes.filter((code) => (LANGUAGES.get("de")[`error.${code}`] ?? "{said}") === "{said}"),
+    codes.filter((code) =>
+      Object.entries(CATALOGS).some(
+        ([language, texts]) => language !== "en" && (texts[`error.${code}`] ?? "{said}") === "{said}",
+      ),
+    ),
     [],
   );
 });

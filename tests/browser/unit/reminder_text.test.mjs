@@ -75,6 +75,15 @@ test("an unclear time is not guessed", () => {
   assert.throws(() => read("at 02:30 tea"), { code: "time_skipped" });
 });
 
+test("in a language that is not understood, a time is only suggested", () => {
+  const { text, at, suggestion } = parseReminder("9:00 demain thé", new Date(), {
+    me: "ann",
+    isPerson: () => false,
+    language: "fr",
+  });
+  assert.deepEqual([text, at, suggestion.getHours()], ["demain thé", null, 9]);
+});
+
 test("a reminder for somebody else is refused", () => {
   for (const typed of ["@bob send the report in 10m", "＠bob tea in 1h", "bob to call in 1h"])
     assert.throws(() => read(typed), { code: "remind_others" }, typed);

@@ -5,8 +5,10 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 
+import { CATALOGS } from "../stage/catalogs.mjs";
+
 const SOURCE = readFileSync(new URL("../../../bin/node/assets/service-worker.js", import.meta.url), "utf8");
-const TEXTS = JSON.parse(readFileSync(new URL("../../../bin/node/assets/lang/worker.json", import.meta.url), "utf8"));
+const TEXTS = Object.fromEntries(["en", "de"].map((code) => [code, CATALOGS[code]["notification.resubscribe"]]));
 const ORIGIN = "https://chat.test";
 
 function startWorker(windows = [], globals = {}) {

@@ -4,30 +4,41 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 
-import { LANGUAGES, chosen, reason, t } from "../../../bin/node/assets/words.js";
+import { bestOf } from "../../../bin/node/assets/language/catalogs.js";
+import { fits, reason, speak, t } from "../../../bin/node/assets/words.js";
+import { CATALOGS } from "../stage/catalogs.mjs";
 
 const FOLDER = new URL("../../../bin/node/assets/", import.meta.url);
 const sources = readdirSync(FOLDER, { recursive: true })
-  .filter((name) => name.endsWith(".js") && !name.startsWith("lang"))
+  .filter((name) => name.endsWith(".js") && !name.endsWith("time_phrases.js"))
   .map((name) => ({ name, text: readFileSync(new URL(name, FOLDER), "utf8") }));
-const english = LANGUAGES.get("en");
+const PLURAL = /_(zero|one|two|few|many|other)$/;
+/** The English texts, with one form of each. */
+const english = Object.fromEntries(Object.entries(CATALOGS.en).map(([key, text]) => [key.replace(PLURAL, ""), text]));
+globalThis.document = { documentElement: {} };
 
-/** The values that a text names, in any of its forms. */
-const places = (text) => [...new Set(JSON.stringify(text).match(/\{\w+\}/g))].sort();
-
-test("every language has every text, with the same values in it", () => {
-  for (const [code, texts] of LANGUAGES) {
-    assert.deepEqual(Object.keys(texts), Object.keys(english), `${code}: the same keys, in the same order`);
-    for (const [key, text] of Object.entries(texts)) {
-      const forms = typeof text === "string" ? [text] : Object.values(text);
-      assert.ok(forms.every((form) => form.trim() !== ""), `${code}: ${key} says something`);
-      if (!key.startsWith("error.")) assert.deepEqual(places(text), places(english[key]), `${code}: ${key}`);
-      if (typeof text !== "string") {
-        const wanted = new Intl.PluralRules(code).resolvedOptions().pluralCategories;
-        assert.deepEqual(Object.keys(text).sort(), [...wanted].sort(), `${code}: ${key} has the forms of the language`);
-      }
+test("every language has every text, with the same values in it and with its plural forms", () => {
+  const plurals = Object.keys(english).filter((key) => `${key}_other` in CATALOGS.en);
+  for (const [code, texts] of Object.entries(CATALOGS)) {
+    const keys = Object.keys(texts);
+    assert.deepEqual([...new Set(keys.map((key) => key.replace(PLURAL, "")))], Object.keys(english), `${code}: the same keys, in the same order`);
+    assert.deepEqual(keys.filter((key) => !fits(key, texts[key])), [], `${code}: these are empty, or have other placeholders`);
+    // The Romance languages have a form for whole millions, for which `other` stands in.
+    const rules = new Intl.PluralRules(code);
+    const needed = new Set(["other", ...Array.from({ length: 200 }, (_, n) => rules.select(n))]);
+    for (const key of plurals) {
+      const forms = ["zero", "one", "two", "few", "many", "other"].filter((form) => `${key}_${form}` in texts);
+      assert.ok(needed.isSubsetOf(new Set(forms)) && forms.every((form) => rules.resolvedOptions().pluralCategories.includes(form)), `${code}: ${key} has the forms of the language`);
     }
   }
+});
+
+test("a text that is missing is English, and one of another build does not fit", () => {
+  speak("fr", { members_one: "{n} membre", members_other: "{n} membres" });
+  assert.deepEqual([t("members", { n: 0 }), t("members", { n: 1e6 }), t("close")], ["0 membre", "1000000 membres", english.close]);
+  speak("en");
+  assert.deepEqual(["{name}", "{user}", "{name} {said}", "", "Lien"].map((text) => fits("ticket.already", text)), [true, false, false, false, false]);
+  assert.equal(fits("removed.key", "Text"), false);
 });
 
 test("every text that is asked for is there, and each is asked for", () => {
@@ -38,7 +49,7 @@ test("every text that is asked for is there, and each is asked for", () => {
   // The others are put together: by their beginning, or they stand in a choice.
   const begun = [...all.matchAll(/`([a-z]+(?:\.[a-z]+)*\.)\$\{/g)].map(([, start]) => start);
   const isAsked = (key) => all.includes(`'${key}'`) || begun.some((start) => key.startsWith(start)) || /\.(text|act)$/.test(key);
-  for (const key of Object.keys(english)) assert.ok(key === "language" || isAsked(key), `${key} is said nowhere`);
+  for (const key of Object.keys(english)) assert.ok(/^(language$|mail\.|notification\.)/.test(key) || isAsked(key), `${key} is said nowhere`);
 });
 
 /** What stands between quotes, without what a program reads: classes, paths of pictures, patterns, comments. */
@@ -61,9 +72,8 @@ test("no text stands outside the languages", () => {
 });
 
 test("a browser's languages choose, and English is there for the others", () => {
-  assert.equal(chosen(["de-AT", "en"]), "de");
-  assert.equal(chosen(["fr-CA", "en-GB", "de"]), "en");
-  assert.equal(chosen(["fr"]), "en");
+  const chosen = (...wanted) => bestOf(wanted, Object.keys(CATALOGS));
+  assert.deepEqual([chosen("de-AT", "en"), chosen("xx-CA", "en-GB", "de"), chosen("pt-PT"), chosen("", "xx")], ["de", "en", "pt-BR", "en"]);
 });
 
 test("numbers choose the form, errors are told by their codes", () => {
@@ -71,5 +81,7 @@ test("numbers choose the form, errors are told by their codes", () => {
   assert.equal(t("members", { n: 2 }), "2 members");
   assert.equal(reason({ code: "name_taken", message: "taken" }), english["error.name_taken"]);
   assert.equal(reason({ code: "new_to_this_page", message: "the moon is full" }), "The moon is full.");
+  assert.equal(reason({ code: "no_such_user", message: "any", details: { term: "bob" } }), "There is no user named bob.");
+  assert.match(reason({ code: "disk_full", details: { cause: "host", node: "2", size: "5 MB" } }), /free 5 MB on node 2/);
   assert.equal(reason({ message: "" }), english.error);
 });

@@ -1,7 +1,7 @@
 // Rings for a call in a DM or group DM. A call is an ordinary message with a link from the call button.
 //
 // Invariants:
-// - One call rings at a time, the newest. An earlier one rings on afterwards, if its time is not over.
+// - One call rings at a time, the newest. Another caller's rings on afterwards, if its time is not over.
 // - A read marker neither prevents nor stops the ringing, because an open conversation sets it by itself.
 
 import { findCallLink } from './call_links.js';
@@ -89,6 +89,8 @@ export class Ringing {
     if (!stored || Number(stored.items[ANSWERED]) >= Number(message.id) || !this.mayRing(message)) ended.abort();
     if (ended.signal.aborted) return false;
 
+    // Somebody who calls again has given up their earlier call.
+    for (const it of this.calls) if (it.message.author === message.author) it.ended.abort();
     const call = { message, url: findCallLink(app, treeOf(message)) ?? '', conversation, ended };
     this.calls = [...this.calls, call].sort((one, other) => one.message.id - other.message.id);
     this.rung = [...this.rung, { id: message.id, author: message.author, timeMs: app.clock.now() }].slice(-RUNG_MAX);

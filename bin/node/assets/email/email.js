@@ -1,7 +1,6 @@
-// The user's e-mail address, and the preferences that the nodes need to write mails: language and time zone.
+// The user's e-mail address, and the time zone, which the nodes need for the quiet hours of mails.
 
 import { nextClockChange, utcOffset } from '../time/clock_change.js';
-import { language } from '../words.js';
 
 /** The response of `GET /v1/me/email`. @typedef {{email?: string, directory_email?: string, unconfirmed?: string, invited?: boolean, notifications?: boolean}} Status */
 
@@ -50,7 +49,7 @@ export class Email {
   }
 
   /**
-   * Stores this browser's language and time zone where they differ. A change from another device does not call this, or
+   * Stores this browser's time zone where it differs. A change from another device does not call this, or
    * two devices would overwrite each other forever.
    */
   async savePreferences() {
@@ -59,11 +58,7 @@ export class Email {
     if (!kept.is_there) return;
     if (!auth.setup) await auth.loadSetup();
     if (app.kept !== kept || !this.isAvailable) return;
-    const wanted = [
-      { key: 'language', value: language() },
-      { key: 'utc-offset', value: String(utcOffset()) },
-      nextClockChange(app.clock.now()),
-    ];
+    const wanted = [{ key: 'utc-offset', value: String(utcOffset()) }, nextClockChange(app.clock.now())];
     // The next call retries a failure.
     for (const { key, value } of wanted)
       if ((kept.items.get(key) ?? '') !== value) kept.put(key, value).catch(() => {});

@@ -6,6 +6,7 @@
 import { ApiError } from '../api.js';
 import {
   EVENING,
+  LANGUAGES,
   MONTHS,
   NEAR_DAYS,
   NEIGHBOR_WORDS,
@@ -14,7 +15,7 @@ import {
   TIME_WORDS,
   UNITS,
   WEEKDAYS,
-} from '../lang/time_phrases.js';
+} from './time_phrases.js';
 import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, twoDigits } from '../time/local_time.js';
 
 /** @typedef {Record<string, string | undefined>} Parts */
@@ -27,23 +28,29 @@ const EARLY_HOUR = 7;
 /**
  * @param {string} typed
  * @param {Date} now
- * @param {{me: string, isPerson: (name: string) => boolean, isChannel?: (label: string) => boolean}} names
+ * @param {{me: string, isPerson: (name: string) => boolean, isChannel?: (label: string) => boolean, language?: string}} names
  * @returns {Reminder}
  */
-export function parseReminder(typed, now, { me, isPerson, isChannel }) {
+export function parseReminder(typed, now, { me, isPerson, isChannel, language = 'en' }) {
+  const isKnown = LANGUAGES.includes(language);
   const [, first = '', afterFirst = ''] = /^(\S*)\s*(.*)$/s.exec(typed) ?? [];
   const name = first.normalize('NFKC').toLowerCase();
   const to = name.replace(/[,:]$/, '');
   // `#4711` is more likely a ticket than a channel.
-  if (/^#\p{L}/u.test(to) || isChannel?.(to)) return { to, ...parseTime(afterFirst, now) };
+  if (/^#\p{L}/u.test(to) || isChannel?.(to)) return { to, ...parseTime(afterFirst, now, isKnown) };
   const isForMe = ['me', 'mich', '@me', me, `@${me}`].includes(name);
   if (!isForMe && (/^@\p{L}/u.test(name) || (isPerson(name) && /^to\s/i.test(afterFirst))))
     throw new ApiError(400, 'remind_others');
-  return parseTime(isForMe ? afterFirst : typed, now);
+  return parseTime(isForMe ? afterFirst : typed, now, isKnown);
 }
 
-/** @param {string} whole @param {Date} now @returns {Reminder} */
-function parseTime(whole, now) {
+/**
+ * @param {string} whole
+ * @param {Date} now
+ * @param {boolean} isKnown whether the user's language is understood. Otherwise any other word may belong to the time.
+ * @returns {Reminder}
+ */
+function parseTime(whole, now, isKnown) {
   const { parts, rest, isClear: isWhole } = takeParts(whole);
   // Without `on`, a year or a time, `2.1.` is as likely a version.
   const isClear = isWhole && (parts.bare === undefined || (parts.year ?? parts.hour) !== undefined);
@@ -58,7 +65,7 @@ function parseTime(whole, now) {
         )
       ];
   const { at, isExact } = timeOf(parts, now, every);
-  if (isClear && isExact && at && text !== '') return { text, at, ...(every && { every }) };
+  if (isKnown && isClear && isExact && at && text !== '') return { text, at, ...(every && { every }) };
   return { text: isClear && at ? text : unclear, at: null, ...(at && { suggestion: at }), ...(every && { every }) };
 }
 

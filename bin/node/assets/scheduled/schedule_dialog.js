@@ -15,7 +15,7 @@ import {
 } from '../time/local_time.js';
 import { parseReminder } from './reminder_text.js';
 import { parseInvocation } from '../commands/slash_commands.js';
-import { t } from '../words.js';
+import { language, t } from '../words.js';
 import { confirmBroadcast } from '../composer/broadcast.js';
 import { field, input, openForm, select } from '../ui/forms.js';
 
@@ -115,6 +115,7 @@ export async function remind(app, typed) {
     me: app.store.me?.name ?? '',
     isPerson: (name) => app.people.known.has(name),
     isChannel: (label) => app.channels.has(label),
+    language: language(),
   });
   if (to && every && !hasLevel19(app)) throw new ApiError(400, 'upgrade_under_way');
   if (to && (await confirmBroadcast({ app, label: to }, text)) === false) return false;

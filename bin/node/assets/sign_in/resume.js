@@ -41,7 +41,7 @@ export async function resumeSession(app) {
 
 /** An expired session needs no explanation, but one that another person has ended does. @param {ApiError | null} refusal */
 function resetNotice(refusal) {
-  return refusal?.code === 'session_ended' && refusal.message.includes('@') ? reason(refusal) : '';
+  return refusal?.code === 'session_ended' && refusal.details?.cause ? reason(refusal) : '';
 }
 
 /**

@@ -47,12 +47,12 @@ export class PendingActions {
     else if (['person', 'account', 'member'].includes(type) && this.items.length > 0) this.load();
   }
 
-  /** @param {string} action @param {string} [label] of its channel, if it has one */
+  /** @param {string} action @param {string | null} label of its channel, or null for a setting of the team */
   find(action, label) {
     return this.items.find(
       (item) =>
         item.action === action &&
-        (label === undefined || `#${item.channel}` === label) &&
+        (label === null || `#${item.channel}` === label) &&
         Date.parse(item.until) > this.app.clock.now(),
     );
   }

@@ -161,8 +161,8 @@ export class PendingNote {
     );
   }
 
-  /** @param {string} [label] */
-  update(label) {
+  /** @param {string | null} [label] */
+  update(label = null) {
     const item = this.app.pending.find(this.action, label);
     show(this.element, item !== undefined);
     const held = item?.held ? ` ${t('hold.pending')}` : '';

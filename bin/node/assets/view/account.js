@@ -2,7 +2,8 @@
 
 import { h, icon, reconcile, say, show } from '../dom.js';
 import { visible } from '../text.js';
-import { LANGUAGES, keep, language, locale, t } from '../words.js';
+import { language, locale, t } from '../words.js';
+import { PREFERENCE, languageNames } from '../language/catalogs.js';
 import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
 import { HoldNote } from '../admin/legal_hold.js';
@@ -32,7 +33,6 @@ export class AccountView {
     this.calling = new Calling(app, this.controls.daysRow);
     this.push = new PushPanel(app);
     this.email = new EmailSettings(app);
-    this.language_note = h('small', { class: 'muted' });
     this.tokens = new TokenPanel(app);
     this.assistant = assistantPanel(app, () => this.tokens.load());
     this.export = new ExportPanel(app);
@@ -66,16 +66,12 @@ export class AccountView {
 
   /** Every language under its own name, for whoever ended up in another. */
   languageChoice() {
-    const choose = ({ target }) => {
-      keep(target.value);
-      this.app.onLanguage();
-      this.app.email.savePreferences();
-    };
-    const options = [...LANGUAGES].map(([code, texts]) => h('option', { value: code, lang: code, selected: code === language() }, texts.language));
+    const choose = ({ target }) => this.app.kept.put(PREFERENCE, target.value).catch((error) => ((target.value = language()), this.app.toast(error)));
+    const options = Object.entries(languageNames()).map(([code, name]) => h('option', { value: code, lang: code, selected: code === language() }, name));
     return h(
       'label',
       { class: 'panel choice' },
-      h('span', {}, h('b', {}, t('account.language')), this.language_note),
+      h('span', {}, h('b', {}, t('account.language')), h('small', { class: 'muted' }, t('account.language.text'))),
       h('select', { 'data-testid': 'language', onchange: choose }, ...options),
     );
   }
@@ -129,7 +125,6 @@ export class AccountView {
     this.controls.update();
     this.push.update();
     this.email.update();
-    say(this.language_note, t(this.app.email.isAvailable ? 'email.language' : 'account.language.text'));
     this.tokens.update();
     show(this.assistant, this.app.has_session && !this.app.team.is_guest);
     this.export.update();

@@ -2,7 +2,12 @@
 //! status, a stable code, a message and a hint, in the same format on every route and WebSocket.
 
 use std::{
-    collections::BTreeSet, fmt, io, net::SocketAddr, path::PathBuf, sync::LazyLock, time::Duration,
+    collections::{BTreeMap, BTreeSet},
+    fmt, io,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::LazyLock,
+    time::Duration,
 };
 
 use axum::{
@@ -190,6 +195,7 @@ pub(crate) struct ApiError {
     pub(crate) code: &'static str,
     pub(crate) message: String,
     pub(crate) hint: String,
+    pub(crate) details: BTreeMap<&'static str, String>,
     pub(crate) retry_after: Option<Duration>,
     /// Whether a retry with the same idempotency key may succeed, as decided by the service.
     pub(crate) may_retry: bool,
@@ -203,6 +209,10 @@ pub(crate) struct ErrorObject {
     code: &'static str,
     message: String,
     hint: String,
+    /// The values in the message, for a client that words the error itself. `cause` names a variant of the code.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(test, schema(value_type = Option<BTreeMap<String, String>>))]
+    details: BTreeMap<&'static str, String>,
 }
 
 /// The body of every error response.
@@ -228,7 +238,15 @@ impl ApiError {
     ) -> Self {
         debug_assert!(CODES.contains(code), "{code} is not a documented error code");
         let (message, hint) = (message.into(), hint.into());
-        Self { status, code, message, hint, retry_after: None, may_retry: false }
+        Self {
+            status,
+            code,
+            message,
+            hint,
+            details: BTreeMap::new(),
+            retry_after: None,
+            may_retry: false,
+        }
     }
 
     pub(crate) fn malformed(message: impl Into<String>) -> Self {
@@ -301,14 +319,19 @@ impl ApiError {
     }
 
     pub(crate) fn object(&self) -> ErrorObject {
-        ErrorObject { code: self.code, message: self.message.clone(), hint: self.hint.clone() }
+        ErrorObject {
+            code: self.code,
+            message: self.message.clone(),
+            hint: self.hint.clone(),
+            details: self.details.clone(),
+        }
     }
 }
 
 impl From<service::ServiceError> for ApiError {
     fn from(error: service::ServiceError) -> Self {
         let may_retry = error.may_retry();
-        let service::ServiceError { kind, code, message, hint, retry_after } = error;
+        let service::ServiceError { kind, code, message, hint, retry_after, details } = error;
         let status = match kind {
             Kind::Malformed => StatusCode::BAD_REQUEST,
             Kind::Unauthenticated => StatusCode::UNAUTHORIZED,
@@ -322,7 +345,7 @@ impl From<service::ServiceError> for ApiError {
             Kind::OutcomeUnknown => StatusCode::GATEWAY_TIMEOUT,
             Kind::Upstream => StatusCode::BAD_GATEWAY,
         };
-        Self { retry_after, may_retry, ..Self::new(status, code, message, hint) }
+        Self { details, retry_after, may_retry, ..Self::new(status, code, message, hint) }
     }
 }
 

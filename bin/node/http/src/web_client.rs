@@ -22,19 +22,21 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
+use catalogs::Language;
 use engine::service::{ClusterView, Service};
 use sha2::{Digest as _, Sha256};
 
-use super::{Api, error::ApiError};
+use super::{Api, compression::accepts, error::ApiError};
 
 const HTML: &str = "text/html; charset=utf-8";
 
-/// The start of the HTML. [`NODES`] is the placeholder for the cluster's client URLs, and [`PAGE`] for the build
-/// id.
+/// The start of the HTML. [`NODES`] is the placeholder for the cluster's client URLs, [`LANGUAGES`] for the names of the
+/// languages, and [`PAGE`] for the build id.
 const HEAD: &str = include_str!(concat!(env!("OUT_DIR"), "/head.html"));
 /// The rest of the HTML, which is the same for every cluster.
 const REST: &str = include_str!(concat!(env!("OUT_DIR"), "/rest.html"));
 const NODES: &str = "{{nodes}}";
+const LANGUAGES: &str = "{{languages}}";
 const PAGE: &str = "{{page}}";
 /// Number of hash bytes in an entity tag or build id.
 const TAG_BYTES: usize = 16;
@@ -42,8 +44,10 @@ const TAG_BYTES: usize = 16;
 /// Path under `/assets/`, content type and content. Modules and stylesheets are served only as part of `/`.
 pub(crate) const ASSETS: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
+/// The code of each language, and its catalog in Brotli.
+const COMPRESSED_CATALOGS: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/catalogs.rs"));
+
 const SERVICE_WORKER: &str = include_str!("../../assets/service-worker.js");
-const SERVICE_WORKER_TEXTS: &str = include_str!("../../assets/lang/worker.json");
 /// The service worker fetches the app shell and the icon of its notifications, and nothing else.
 const SERVICE_WORKER_POLICY: &str = "default-src 'none'; connect-src 'self'; img-src 'self'";
 /// The response header with the build id, by which the service worker keeps builds apart in its cache.
@@ -57,6 +61,7 @@ const PERMISSIONS: &str = "camera=(), display-capture=(), geolocation=(), microp
 pub(crate) async fn index(State(api): State<Api>, headers: HeaderMap) -> Response {
     let clients = api.service.clients();
     let head = HEAD.replace(NODES, &escape(&clients.join(" "))).replace(PAGE, &BUILD.name);
+    let head = head.replace(LANGUAGES, &escape(&in_every_language("language")));
     let coding = compression::choose(&headers);
     // The head contains the build id, so its hash covers the rest too.
     let tag = tag(coding.map_or("", |(name, _)| name), head.as_bytes());
@@ -97,6 +102,9 @@ pub(crate) async fn asset(
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    if let Some(language) = Language::all().find(|it| name == format!("lang/{}.json", it.code())) {
+        return Ok(catalog(language, &headers));
+    }
     let found = ASSETS.iter().find(|(known, ..)| *known == name);
     let (_, kind, content) = found
         .ok_or_else(|| ApiError::not_found("no such asset", "reload the web client at `/`"))?;
@@ -110,11 +118,31 @@ pub(crate) async fn asset(
     Ok(response)
 }
 
+fn catalog(language: Language, headers: &HeaderMap) -> Response {
+    let compressed = COMPRESSED_CATALOGS.iter().find(|(code, _)| *code == language.code());
+    let compressed = compressed.filter(|_| accepts(headers, "br")).map(|(_, bytes)| *bytes);
+    let tag = tag(compressed.map_or("", |_| "br"), BUILD.name.as_bytes());
+    let content = || Bytes::from_static(compressed.unwrap_or_else(|| language.source().as_bytes()));
+    let mut response = cacheable_response(headers, "application/json", &tag, content);
+    if compressed.is_some() && response.status() == StatusCode::OK {
+        response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
+    }
+    response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+    response
+}
+
+/// Returns a JSON object with one text, by the code of each language.
+fn in_every_language(key: &str) -> String {
+    let texts = Language::all().map(|it| (it.code(), it.text(key, &[])));
+    serde_json::Value::from_iter(texts).to_string()
+}
+
 /// `GET /service-worker.js`. A worker's scope cannot be wider than its directory, so it is not under `/assets/`.
 pub(crate) async fn service_worker(headers: HeaderMap) -> Response {
     // Browsers reinstall a worker whose bytes have changed, and the installation replaces the cached shell.
     static SCRIPT: LazyLock<String> = LazyLock::new(|| {
-        format!("self.texts = {SERVICE_WORKER_TEXTS};\n{SERVICE_WORKER}\n// Build {}\n", BUILD.name)
+        let texts = in_every_language("notification.resubscribe");
+        format!("self.texts = {texts};\n{SERVICE_WORKER}\n// Build {}\n", BUILD.name)
     });
     static TAG: LazyLock<String> = LazyLock::new(|| tag("", SCRIPT.as_bytes()));
     let script = || SCRIPT.as_str().into();
@@ -140,7 +168,12 @@ static BUILD: LazyLock<Build> = LazyLock::new(|| {
         format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)))
     };
     Build {
-        name: short_hash(&[HEAD.as_bytes(), REST.as_bytes()]),
+        name: short_hash(&Vec::from_iter(
+            [HEAD, REST]
+                .into_iter()
+                .chain(Language::all().map(Language::source))
+                .map(str::as_bytes),
+        )),
         script: hash_between("<script type=\"module\">", "</script>"),
         style: hash_between("<style>", "</style>"),
     }

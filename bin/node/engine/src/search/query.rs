@@ -130,6 +130,19 @@ pub enum QueryError {
 }
 
 impl QueryError {
+    /// The part of the search that is wrong.
+    pub(crate) fn term(&self) -> Option<String> {
+        Some(match self {
+            Self::Empty | Self::TooLong | Self::TooMany => return None,
+            Self::NoLetter(term) | Self::Unknown(term) | Self::Operator(term) => term.clone(),
+            Self::Missing(filter) | Self::Twice(filter) => format!("{filter}:"),
+            Self::Author(name) => format!("from:{name}"),
+            Self::Conversation(name) => format!("in:{name}"),
+            Self::Has(kind) => format!("has:{kind}"),
+            Self::Date(filter, date) => format!("{filter}:{date}"),
+        })
+    }
+
     /// Returns advice on fixing the query.
     pub(crate) fn hint(&self) -> &'static str {
         match self {

@@ -1,6 +1,6 @@
 //! Protocol-independent request errors: a stable code, a message and a hint.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use chat::Rejection;
 use replication::ProposeError;
@@ -50,6 +50,8 @@ pub struct ServiceError {
     pub hint: String,
     /// The minimum time to wait before retrying.
     pub retry_after: Option<Duration>,
+    /// The values in the message, for a client that words the error itself. `cause` names a variant of the code.
+    pub details: BTreeMap<&'static str, String>,
 }
 
 /// Omits the message, which may quote client input, so that it is never logged.
@@ -78,7 +80,14 @@ impl ServiceError {
             | Kind::OutcomeUnknown
             | Kind::Upstream => None,
         };
-        Self { kind, code, message: message.into(), hint: hint.into(), retry_after }
+        Self {
+            kind,
+            code,
+            message: message.into(),
+            hint: hint.into(),
+            retry_after,
+            details: BTreeMap::new(),
+        }
     }
 
     /// An error for a request that cannot be understood.
@@ -116,6 +125,17 @@ impl ServiceError {
     /// Whether the client caused the error.
     pub(super) const fn is_client_error(&self) -> bool {
         !matches!(self.kind, Kind::Unavailable | Kind::OutcomeUnknown | Kind::Upstream)
+    }
+
+    /// Adds a field to the details.
+    pub(super) fn with_field(mut self, name: &'static str, value: impl fmt::Display) -> Self {
+        self.details.insert(name, value.to_string());
+        self
+    }
+
+    /// Names the input that the error is about, in its message and in its details.
+    pub(super) fn with_term(self, term: &str) -> Self {
+        self.with_detail(Some(format!("`{term}`"))).with_field("term", term)
     }
 
     /// Appends a detail, such as the position of the problem, to the message.
@@ -156,7 +176,11 @@ impl From<SubmitError> for ServiceError {
             }
             SubmitError::CannotCompact | SubmitError::HostFull { .. } => {
                 let hint = "nothing was done: an operator can see the cause with `chatctl doctor`";
-                Self::new(Kind::Unavailable, "disk_full", message, hint)
+                let full = Self::new(Kind::Unavailable, "disk_full", message, hint);
+                let SubmitError::HostFull { node, bytes } = error else { return full };
+                full.with_field("cause", "host")
+                    .with_field("node", node)
+                    .with_field("size", crate::units::format_size(bytes))
             }
             SubmitError::DiskShareUsed { .. } => {
                 let hint = "try again tomorrow, or ask an owner to free disk space";
@@ -169,7 +193,8 @@ impl From<SubmitError> for ServiceError {
                 "upgrade_under_way",
                 message,
                 "finish the upgrade first",
-            ),
+            )
+            .with_field("cause", "level_held"),
             SubmitError::BelowFloor(finding) => {
                 Self::new(Kind::Unavailable, "upgrade_under_way", message, &*finding.fix)
             }

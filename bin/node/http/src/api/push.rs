@@ -148,7 +148,7 @@ pub(crate) struct NewPushDevice {
     /// The device's time zone for quiet hours, in minutes east of UTC: -840 to 840. The default is 0.
     #[cfg_attr(test, schema(minimum = -840, maximum = 840))]
     utc_offset: Option<i64>,
-    /// The language of notifications: `en` or `de`. Any other means `en`.
+    /// The language of notifications, such as `de`, unless the preference `language` is set. An unknown one means `en`.
     language: Option<String>,
 }
 

@@ -41,7 +41,8 @@ fn source_files() -> Vec<String> {
 fn every_file_that_is_not_inlined_is_embedded() {
     let mut files = source_files();
     files.retain(|name| {
-        ![".css", ".html", ".js", "worker.json"].iter().any(|end| name.ends_with(end))
+        !name.starts_with("lang/")
+            && ![".css", ".html", ".js"].iter().any(|end| name.ends_with(end))
     });
     let mut embedded: Vec<&str> = ASSETS.iter().map(|(name, ..)| *name).collect();
     files.sort();

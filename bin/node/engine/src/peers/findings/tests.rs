@@ -64,11 +64,14 @@ fn commands(view: &ClusterView) -> Vec<String> {
 #[test]
 fn every_code_is_in_the_manual_and_the_web_client() {
     let manual = include_str!("../../../../../../docs/operations/monitoring.md");
-    let web = include_str!("../../../../assets/lang/en/cluster.js");
+    let web = catalogs::Language::default().source();
     for (code, severity, _) in CODES {
         let row = manual.lines().find(|it| it.starts_with(&format!("| `{}`", severity.name())));
         assert!(row.unwrap().contains(&format!("[`{code}`](")), "{code}");
-        assert!(code.ends_with("_problem") || web.contains(&format!("'finding.{code}'")), "{code}");
+        assert!(
+            code.ends_with("_problem") || web.contains(&format!("\"finding.{code}\"")),
+            "{code}"
+        );
     }
 }
 

@@ -94,9 +94,11 @@ impl RequestContext {
     /// Adds the size limit to a "file too large" error.
     fn with_size_limit(&self, error: ServiceError, bytes: u64) -> ServiceError {
         let FileUsage { limits, .. } = self.read_untracked(State::file_usage);
-        let is_too_large = error.code == Rejection::FileTooLarge.code();
-        let detail = is_too_large.then(|| size_against_limit(bytes, limits.file_bytes));
-        error.with_detail(detail)
+        if error.code != Rejection::FileTooLarge.code() {
+            return error;
+        }
+        let detail = size_against_limit(bytes, limits.file_bytes);
+        error.with_detail(Some(detail)).with_field("limit", format_size(limits.file_bytes))
     }
 
     /// Returns an upload of the caller's, or an attachment of a message that the caller can read.

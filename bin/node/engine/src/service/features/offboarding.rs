@@ -18,7 +18,7 @@ fn explained(
     let may = |permission| state.check_permission(caller.account, permission).is_ok();
     if matches!(rejection, Rejection::NoSuchUser | Rejection::AccountDeleted) {
         let name = to.filter(|_| state.undeleted_account(user).is_some()).unwrap_or(user);
-        return error.with_detail(Some(format!("`{name}`")));
+        return error.with_term(name);
     }
     let is_admin = may(Permission::Suspend) && !may(Permission::TransferLeaversBots);
     let hint = if rejection == Rejection::BotAccount {

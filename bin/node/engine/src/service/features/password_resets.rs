@@ -21,19 +21,27 @@ use crate::{
     },
 };
 
-/// The error for a session that another person's reset has ended. The web client reads the name from the message.
+/// The error for a session that another person's reset has ended.
 pub(super) fn ended_by(ResetNotice { kind, by, time_us }: &ResetNotice) -> ServiceError {
     let seconds = i64::try_from(time_us / SECOND_US).ok();
     let (date, time) = seconds.and_then(date_and_time).unwrap_or_default();
-    let cause = match kind {
-        ResetKind::Password => format!("your password was reset with a link from @{by}"),
-        ResetKind::SecondFactor => format!("your second factor was removed by @{by}"),
-        ResetKind::Rescue => "your account was rescued with a link from a server".to_owned(),
+    let (field, cause) = match kind {
+        ResetKind::Password => {
+            ("password", format!("your password was reset with a link from @{by}"))
+        }
+        ResetKind::SecondFactor => {
+            ("second_factor", format!("your second factor was removed by @{by}"))
+        }
+        ResetKind::Rescue => {
+            ("rescue", "your account was rescued with a link from a server".to_owned())
+        }
     };
     ServiceError {
         message: format!("your session has ended, because {cause} at {time} UTC on {date}"),
         hint: "log in again; if you did not expect this, tell an owner".to_owned(),
-        ..Rejection::SessionEnded.into()
+        ..ServiceError::from(Rejection::SessionEnded)
+            .with_field("cause", field)
+            .with_field("name", by)
     }
 }
 

@@ -13,6 +13,7 @@ pub(crate) mod send;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use catalogs::Language;
 use chat::{
     AccountAction, AccountId, Action, CommandResponse, Rejection, RequestId, SystemAction,
     push::{PushTarget, Pushed, Subscription, SubscriptionId, UTC_OFFSET_MINUTES_MAX, VapidKey},
@@ -22,7 +23,7 @@ use machine::duties::push::Outcome;
 use web_push::{KeyPair, Signer};
 
 pub use self::send::{PushClient, PushResponse};
-use self::{admission::TestLimit, calls::CallLimit, notification::Language};
+use self::{admission::TestLimit, calls::CallLimit};
 use crate::{
     genesis::token_hash,
     seal::{Purpose, SealError},
@@ -71,7 +72,7 @@ pub struct NewDevice {
     pub auth: String,
     /// The device's time zone, in minutes east of UTC.
     pub utc_offset: i64,
-    /// The language of notifications. An unknown one means English.
+    /// The language of notifications, unless the account has chosen one. An unknown one means English.
     pub language: Option<String>,
 }
 
@@ -93,14 +94,20 @@ pub struct DeviceView {
 /// The sealed part of a subscription.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Receiver {
-    pub(crate) language: Language,
+    /// The device's language, for an account that has chosen none.
+    language: Language,
     pub(crate) subscription: web_push::Subscription,
 }
 
 impl Receiver {
-    /// The language's two-letter code, and then the subscription. This is part of the data format.
+    /// The language of the notifications for this device of `account`.
+    pub(crate) fn language(&self, state: &chat::State, account: AccountId) -> Language {
+        notification::preferred_language(state, account).unwrap_or(self.language)
+    }
+
+    /// The first two letters of the language's code, and then the subscription. This is part of the data format.
     fn to_bytes(&self) -> Vec<u8> {
-        [self.language.code().as_bytes(), &self.subscription.to_bytes()].concat()
+        [&self.language.code().as_bytes()[..2], &self.subscription.to_bytes()].concat()
     }
 
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
@@ -236,7 +243,8 @@ impl RequestContext {
         self.require_push()?;
         let _permit = service.shared.push.tests.admit(caller.account)?;
         let receiver = service.open_receiver(caller.account, &subscription.target.sealed)?;
-        let notification = notification::test(&service.address(), receiver.language);
+        let language = self.read_untracked(|state| receiver.language(state, caller.account));
+        let notification = notification::test(&service.address(), language);
         let attempt = service
             .send_push(&receiver.subscription, &notification, TEST_TOPIC, web_push::TTL)
             .await?;

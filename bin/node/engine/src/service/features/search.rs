@@ -107,7 +107,9 @@ impl Searches {
 
 impl From<QueryError> for ServiceError {
     fn from(error: QueryError) -> Self {
-        Self::new(Kind::Malformed, "search_malformed", error.to_string(), error.hint())
+        let malformed =
+            Self::new(Kind::Malformed, "search_malformed", error.to_string(), error.hint());
+        Self { details: error.term().map(|term| ("term", term)).into_iter().collect(), ..malformed }
     }
 }
 

@@ -136,9 +136,7 @@ impl RequestContext {
         let id = |user: &String| {
             let name = lookup_username(user)?;
             let found = self.read_untracked(|state| state.account_named(&name)).map(|it| it.id);
-            found.ok_or_else(|| {
-                ServiceError::from(Rejection::NoSuchUser).with_detail(Some(format!("`{name}`")))
-            })
+            found.ok_or_else(|| ServiceError::from(Rejection::NoSuchUser).with_term(&name))
         };
         users.iter().map(id).collect()
     }

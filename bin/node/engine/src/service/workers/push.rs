@@ -78,13 +78,14 @@ impl Service {
                 return Ok(Attempt::failed(None));
             };
             let receiver = self.open_receiver(account, &subscription.target.sealed)?;
+            let language = receiver.language(&state, account);
             let content = match subject {
                 Subject::Message(message) => {
-                    notification::of_message(&state, account, &message, &address, receiver.language)
+                    notification::of_message(&state, account, &message, &address, language)
                 }
-                Subject::Alert(id) => state.scheduled_item(account, id).and_then(|item| {
-                    notification::of_alert(id, &item, &address, receiver.language)
-                }),
+                Subject::Alert(id) => state
+                    .scheduled_item(account, id)
+                    .and_then(|item| notification::of_alert(id, &item, &address, language)),
             };
             (receiver, content, state.settings().push_text)
         };

@@ -1,7 +1,8 @@
-//! The wording of the mails, in each language of the web client.
+//! Composes the mails from the texts of the catalogs.
 //!
 //! Mails are plain text. Whatever a user wrote is one line, so it cannot pass for a line of ours.
 
+use catalogs::Language;
 use chat::{AccountId, MessageView, State, guests::GuestTerms};
 use smtp::{Address, Mail};
 
@@ -11,7 +12,7 @@ use crate::{
         NodeFinding, Service,
         features::{
             link::Link,
-            push::notification::{self, Language, one_line},
+            push::notification::{self, one_line, preferred_language},
         },
     },
 };
@@ -56,9 +57,7 @@ impl Service {
         let address = self.address().trim_end_matches('/').to_owned();
         let state = self.inner.fold.state();
         Writer {
-            language: Language::of(
-                state.preference(account, "language".to_owned()).unwrap_or_default(),
-            ),
+            language: preferred_language(&state, account).unwrap_or_default(),
             team: one_line(state.team_name().unwrap_or(&self.inner.cluster_name), NAME_CHARS_MAX),
             address,
         }
@@ -80,193 +79,83 @@ fn time(time_us: u64) -> String {
 }
 
 impl Writer {
-    fn choose<T>(&self, english: T, german: T) -> T {
-        match self.language {
-            Language::English => english,
-            Language::German => german,
+    /// Returns the text `mail.KEY`. Each can name the team.
+    fn text(&self, key: &str, values: &[(&str, &str)]) -> String {
+        self.language.text(&format!("mail.{key}"), &[values, &[("team", &self.team)]].concat())
+    }
+
+    /// A mail whose purpose is a link. `origin` has the lines before its text, and `otherwise` is the key of the sentence
+    /// for somebody who did not expect it.
+    fn with_link(
+        &self,
+        kind: &str,
+        (origin, user): (&str, &str),
+        link: &Link,
+        otherwise: &str,
+    ) -> Text {
+        let lead = self.text(&format!("{kind}.text"), &[("user", user)]);
+        let validity = self.text("validity", &[("time", &time(link.expires_us))]);
+        let otherwise = self.text(otherwise, &[]);
+        Text {
+            subject: self.text(&format!("{kind}.subject"), &[]),
+            body: format!("{origin}{lead}\n\n{}\n\n{validity}\n{otherwise}\n", link.url),
         }
     }
 
-    /// A mail whose purpose is a link, with the sentence for somebody who did not expect it.
-    fn with_link(&self, subject: String, lead: &str, link: &Link, otherwise: &str) -> Text {
-        let until = time(link.expires_us);
-        let validity = self.choose(
-            format!("The link works once, until {until}."),
-            format!("Der Link funktioniert einmal, bis {until}."),
-        );
-        Text { subject, body: format!("{lead}\n\n{}\n\n{validity}\n{otherwise}\n", link.url) }
-    }
-
-    fn unexpected(&self) -> &'static str {
-        self.choose(
-            "If you did not expect this e-mail, you can ignore it.",
-            "Wenn du diese E-Mail nicht erwartet hast, kannst du sie ignorieren.",
-        )
+    /// A mail that reports an event, and ends with the team's address.
+    fn notice(&self, kind: &str, values: &[(&str, &str)]) -> Text {
+        let text = self.text(&format!("{kind}.text"), values);
+        Text {
+            subject: self.text(&format!("{kind}.subject"), values),
+            body: format!("{text}\n\n{}/\n", self.address),
+        }
     }
 
     pub(crate) fn invite(&self, inviter: &str, guest: Option<GuestTerms>, link: &Link) -> Text {
-        let team = &self.team;
-        let role = if guest.is_some() { self.choose(" as a guest", " als Gast") } else { "" };
-        let end = guest.and_then(|it| it.until_us).map(time).map(|until| {
-            self.choose(
-                format!("Your access ends on {until}.\n"),
-                format!("Dein Zugang endet am {until}.\n"),
-            )
-        });
-        let end = end.unwrap_or_default();
-        let (subject, lead) = self.choose(
-            (
-                format!("Invitation to {team}"),
-                format!(
-                    "{inviter} has invited you to {team}{role}.\n{end}Create your account here:"
-                ),
-            ),
-            (
-                format!("Einladung zu {team}"),
-                format!(
-                    "{inviter} hat dich{role} zu {team} eingeladen.\n{end}Erstelle hier dein Konto:"
-                ),
-            ),
-        );
-        self.with_link(subject, &lead, link, self.unexpected())
+        let role = if guest.is_some() { "invite.guest" } else { "invite.member" };
+        let until = guest.and_then(|it| it.until_us).map(time);
+        let end = until.map(|until| self.text("invite.end", &[("time", &until)]) + "\n");
+        let origin =
+            format!("{}\n{}", self.text(role, &[("inviter", inviter)]), end.unwrap_or_default());
+        self.with_link("invite", (&origin, ""), link, "unexpected")
     }
 
     pub(crate) fn claim(&self, user: &str, link: &Link) -> Text {
-        let team = &self.team;
-        let (subject, lead) = self.choose(
-            (
-                format!("Your account at {team}"),
-                format!("{team} has moved its chat, and your messages are already there.\nActivate your account @{user} here:"),
-            ),
-            (
-                format!("Dein Konto bei {team}"),
-                format!("Der Chat von {team} ist umgezogen, und deine Nachrichten sind schon dort.\nAktiviere hier dein Konto @{user}:"),
-            ),
-        );
-        self.with_link(subject, &lead, link, self.unexpected())
+        self.with_link("claim", ("", user), link, "unexpected")
     }
 
     /// `by` is the admin who has requested the link, unless the recipient has.
     pub(crate) fn reset(&self, user: &str, by: Option<&str>, link: &Link) -> Text {
-        let team = &self.team;
-        let origin = by.map_or_else(String::new, |by| {
-            self.choose(
-                format!("{by} has requested this link for you. Do not pass it on, not even to an admin.\n"),
-                format!("{by} hat diesen Link für dich angefordert. Gib ihn nicht weiter, auch nicht an einen Admin.\n"),
-            )
-        });
-        let (subject, lead, otherwise) = self.choose(
-            (
-                format!("Reset your password for {team}"),
-                format!("{origin}Choose a new password for your account @{user} at {team} here:"),
-                "If you do not need a new password, ignore this e-mail. Your password stays as it is.",
-            ),
-            (
-                format!("Passwort für {team} zurücksetzen"),
-                format!("{origin}Wähle hier ein neues Passwort für dein Konto @{user} bei {team}:"),
-                "Wenn du kein neues Passwort brauchst, ignoriere diese E-Mail. Dein Passwort bleibt unverändert.",
-            ),
-        );
-        self.with_link(subject, &lead, link, otherwise)
+        let origin = by.map(|by| self.text("reset.origin", &[("by", by)]) + "\n");
+        self.with_link("reset", (&origin.unwrap_or_default(), user), link, "reset.unexpected")
     }
 
     pub(crate) fn confirmation(&self, user: &str, link: &Link) -> Text {
-        let team = &self.team;
-        let (subject, lead) = self.choose(
-            (
-                format!("Confirm your e-mail address for {team}"),
-                format!("Confirm this address for your account @{user} at {team} here:"),
-            ),
-            (
-                format!("E-Mail-Adresse für {team} bestätigen"),
-                format!("Bestätige hier diese Adresse für dein Konto @{user} bei {team}:"),
-            ),
-        );
-        self.with_link(subject, &lead, link, self.unexpected())
+        self.with_link("confirm", ("", user), link, "unexpected")
     }
 
     /// The notice that a reset link from another person was used, which also removes the address.
     pub(crate) fn reset_by(&self, user: &str, by: &str) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, body) = self.choose(
-            (
-                format!("Your password for {team} was reset"),
-                format!(
-                    "The password of your account @{user} at {team} was reset with a link from {by}. This address no \
-                     longer belongs to the account; add it again in the account settings.\n\n\
-                     If that was not you, tell an owner at once.\n\n{address}/\n"
-                ),
-            ),
-            (
-                format!("Dein Passwort für {team} wurde zurückgesetzt"),
-                format!(
-                    "Das Passwort deines Kontos @{user} bei {team} wurde mit einem Link von {by} zurückgesetzt. Diese \
-                     Adresse gehört nicht mehr zum Konto; füge sie in den Kontoeinstellungen wieder hinzu.\n\n\
-                     Wenn du das nicht warst, wende dich sofort an einen Eigentümer.\n\n{address}/\n"
-                ),
-            ),
-        );
-        Text { subject, body }
+        self.notice("was_reset", &[("user", user), ("by", by)])
     }
 
     pub(crate) fn removal(&self, user: &str) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, body) = self.choose(
-            (
-                format!("Your e-mail address at {team} has changed"),
-                format!(
-                    "This address no longer belongs to the account @{user} at {team}. It was changed or removed in the \
-                     account settings, or a password-reset link was used.\n\n\
-                     If that was not you, tell an admin at once.\n\n{address}/\n"
-                ),
-            ),
-            (
-                format!("Deine E-Mail-Adresse bei {team} wurde geändert"),
-                format!(
-                    "Diese Adresse gehört nicht mehr zum Konto @{user} bei {team}. Sie wurde in den Kontoeinstellungen \
-                     geändert oder entfernt, oder ein Link zum Zurücksetzen des Passworts wurde verwendet.\n\n\
-                     Wenn du das nicht warst, wende dich sofort an einen Admin.\n\n{address}/\n"
-                ),
-            ),
-        );
-        Text { subject, body }
+        self.notice("removal", &[("user", user)])
     }
 
     pub(crate) fn test(&self, node: u64) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, body) = self.choose(
-            (
-                format!("Test e-mail from {team}"),
-                format!("Node {node} can send e-mail.\n\n{address}/\n"),
-            ),
-            (
-                format!("Test-E-Mail von {team}"),
-                format!("Knoten {node} kann E-Mails senden.\n\n{address}/\n"),
-            ),
-        );
-        Text { subject, body }
+        self.notice("test", &[("node", &node.to_string())])
     }
 
     /// An alert to an owner. Its findings are in English, like the manual and the commands that they refer to.
     pub(crate) fn alert(&self, findings: &[NodeFinding]) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, lead, label, end) = self.choose(
-            (
-                format!("[{team}] The chat servers need attention"),
-                format!("The servers of {team} report these problems:"),
-                "Fix",
-                "Owners get this e-mail at most once a day, until the problems are fixed. Current status:",
-            ),
-            (
-                format!("[{team}] Die Chatserver müssen gewartet werden"),
-                format!("Die Server von {team} melden diese Probleme:"),
-                "Lösung",
-                "Du erhältst diese E-Mail höchstens einmal am Tag, bis die Probleme behoben sind. Aktueller Status:",
-            ),
-        );
+        let address = &self.address;
+        let [subject, lead, end] =
+            ["alert.subject", "alert.text", "alert.end"].map(|key| self.text(key, &[]));
         let items = findings.iter().map(|NodeFinding { code, detail, fix, .. }| {
             let detail = one_line(detail, FINDING_CHARS_MAX);
-            format!("- {detail} ({code})\n  {label}: {fix}\n  {address}/help/findings/{code}")
+            let fix = self.text("alert.fix", &[("fix", fix)]);
+            format!("- {detail} ({code})\n  {fix}\n  {address}/help/findings/{code}")
         });
         let items = Vec::from_iter(items).join("\n\n");
         Text { subject, body: format!("{lead}\n\n{items}\n\n{end}\n{address}/#/cluster\n") }
@@ -274,78 +163,41 @@ impl Writer {
 
     /// The notice to an owner that off-site backups now go to this URL, or nowhere.
     pub(crate) fn offsite_change(&self, place: Option<&str>) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, on, off, end) = self.choose(
-            (
-                format!("[{team}] The off-site backups were changed"),
-                format!("Encrypted backups of {team} now go to:"),
-                format!("The off-site backups of {team} were turned off."),
-                "Only somebody with access to one of the servers can do this. If you did not expect it, check them.",
-            ),
-            (
-                format!("[{team}] Die externen Backups wurden geändert"),
-                format!("Verschlüsselte Backups von {team} gehen jetzt an:"),
-                format!("Die externen Backups von {team} wurden ausgeschaltet."),
-                "Das kann nur, wer Zugriff auf einen der Server hat. Wenn du damit nicht gerechnet hast, prüfe sie.",
-            ),
-        );
+        let address = &self.address;
+        let [subject, on, off, end] =
+            ["subject", "on", "off", "end"].map(|key| self.text(&format!("offsite.{key}"), &[]));
         let lead = place.map_or(off, |place| format!("{on}\n{place}"));
         Text { subject, body: format!("{lead}\n\n{end}\n{address}/help/operations/offsite\n") }
     }
 
     /// The notice to an owner that a rescue link was created on this node's host.
     pub(crate) fn rescue(&self, user: &str, node: u64) -> Text {
-        let Self { team, address, .. } = self;
-        let (subject, body) = self.choose(
-            (
-                format!("[{team}] A rescue link was created for @{user}"),
-                format!(
-                    "Somebody on the server of node {node} has created a rescue link for the account @{user} at {team}. It \
-                     sets a new password and removes two-factor authentication.\n\n\
-                     If you did not expect this, check that server."
-                ),
-            ),
-            (
-                format!("[{team}] Für @{user} wurde ein Notfall-Link erstellt"),
-                format!(
-                    "Jemand hat auf dem Server von Knoten {node} einen Notfall-Link für das Konto @{user} bei {team} \
-                     erstellt. Er setzt ein neues Passwort und entfernt die Zwei-Faktor-Authentifizierung.\n\n\
-                     Wenn du damit nicht gerechnet hast, prüfe diesen Server."
-                ),
-            ),
-        );
-        Text { subject, body: format!("{body}\n{address}/help/admin/sign-in#rescuing-an-owner\n") }
+        let node = node.to_string();
+        let [subject, text] = ["rescue.subject", "rescue.text"]
+            .map(|key| self.text(key, &[("user", user), ("node", &node)]));
+        Text {
+            subject,
+            body: format!("{text}\n{}/help/admin/sign-in#rescuing-an-owner\n", self.address),
+        }
     }
 
     /// A notification of `missed`, and of further conversations if `count` is greater.
     pub(crate) fn notification(&self, missed: &[Missed], count: usize, unsubscribe: &Link) -> Text {
-        let team = &self.team;
         let subject = match missed {
-            [Missed { title, .. }] => self.choose(
-                format!("[{team}] Unread message from {title}"),
-                format!("[{team}] Ungelesene Nachricht von {title}"),
-            ),
-            _ => self.choose(
-                format!("[{team}] Unread messages in {count} conversations"),
-                format!("[{team}] Ungelesene Nachrichten in {count} Unterhaltungen"),
-            ),
+            [Missed { title, .. }] => self.text("unread.subject", &[("title", title)]),
+            _ => self.text("unread.subject.several", &[("count", &count.to_string())]),
         };
-        let mut parts = vec![self.choose(
-            format!("You have unread mentions or direct messages in {team}."),
-            format!("Du hast ungelesene Erwähnungen oder Direktnachrichten in {team}."),
-        )];
+        let mut parts = vec![self.text("unread.text", &[])];
         parts.extend(missed.iter().map(|Missed { title, url, message }| {
             let quote =
                 message.as_ref().and_then(notification::summary).map(|text| format!("> {text}\n"));
-            format!("{} {title}:\n{}{url}", self.choose("From", "Von"), quote.unwrap_or_default())
+            let from = self.text("unread.from", &[("title", title)]);
+            format!("{from}\n{}{url}", quote.unwrap_or_default())
         }));
         if let more @ 1.. = count - missed.len() {
-            parts.push(self.choose(
-                format!("More conversations: {more}"),
-                format!("Weitere Unterhaltungen: {more}"),
-            ));
+            parts.push(self.text("unread.more", &[("count", &more.to_string())]));
         }
-        let stop = self.choose("Turn these e-mails off:", "Diese E-Mails abbestellen:");
+        let stop = self.text("unread.stop", &[]);
         Text { subject, body: format!("{}\n\n{stop}\n{}\n", parts.join("\n\n"), unsubscribe.url) }
     }
 }

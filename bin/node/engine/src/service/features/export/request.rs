@@ -97,8 +97,8 @@ impl ExportRequest {
     }
 }
 
-fn quoted(text: &str) -> String {
-    format!("`{}`", String::from_iter(text.chars().take(QUOTED_CHARS_MAX)))
+fn shortened(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 fn date(field: &str, text: Option<&str>) -> Result<Option<u64>, ServiceError> {
@@ -106,7 +106,10 @@ fn date(field: &str, text: Option<&str>) -> Result<Option<u64>, ServiceError> {
         from_date_or_rfc3339(text.trim()).ok_or_else(|| {
             let example =
                 "a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z, from 1970 on";
-            ServiceError::malformed(format!("`{field}` must be {example}, not {}", quoted(text)))
+            ServiceError::malformed(format!(
+                "`{field}` must be {example}, not `{}`",
+                shortened(text)
+            ))
         })
     };
     text.map(parse).transpose()
@@ -117,7 +120,7 @@ fn wrong_filter(message: String, hint: &str) -> ServiceError {
 }
 
 fn wrong_author(rejection: Rejection, name: &str) -> ServiceError {
-    let error = ServiceError::from(rejection).with_detail(Some(quoted(name)));
+    let error = ServiceError::from(rejection).with_term(&shortened(name));
     if rejection != Rejection::AccountDeleted {
         return error;
     }
@@ -129,7 +132,7 @@ fn wrong_author(rejection: Rejection, name: &str) -> ServiceError {
 fn wrong_channel(name: &str) -> ServiceError {
     let hint = "check the name; other people's private channels need --include-private, and deleted ones \
                 --include-deleted";
-    let error = ServiceError::from(Rejection::NoSuchChannel).with_detail(Some(quoted(name)));
+    let error = ServiceError::from(Rejection::NoSuchChannel).with_term(&shortened(name));
     ServiceError { hint: hint.to_owned(), ..error }
 }
 

@@ -138,8 +138,8 @@ impl Service {
             .filter(|target| !is_quiet(state, account, now_us, target.utc_offset_minutes))
             .filter_map(|target| {
                 let receiver = self.open_receiver(account, &target.sealed).ok()?;
-                let content =
-                    notification::of_call(state, account, message, &address, receiver.language);
+                let language = receiver.language(state, account);
+                let content = notification::of_call(state, account, message, &address, language);
                 Some((receiver.subscription, content?))
             })
             .collect()

@@ -1,5 +1,6 @@
 //! The content of notifications. Titles and tags are those of the web client's `notices.js`.
 
+use catalogs::Language;
 use chat::{
     AccountId, DELETED_USER, MessageMeta, MessageView, State,
     scheduled::{Ending, Scheduled, ScheduledId},
@@ -13,25 +14,9 @@ use crate::markdown;
 const TITLE_CHARS_MAX: usize = 120;
 pub(crate) const BODY_CHARS_MAX: usize = 400;
 
-/// A language of the web client.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Language {
-    English,
-    German,
-}
-
-impl Language {
-    /// Returns English for an unknown code.
-    pub(crate) fn of(code: &str) -> Self {
-        if code.split('-').next() == Some("de") { Self::German } else { Self::English }
-    }
-
-    pub(crate) const fn code(self) -> &'static str {
-        match self {
-            Self::English => "en",
-            Self::German => "de",
-        }
-    }
+/// The language that an account has chosen, if any.
+pub(crate) fn preferred_language(state: &State, account: AccountId) -> Option<Language> {
+    state.preference(account, "language".to_owned()).map(Language::of)
 }
 
 /// The notification of a message without its text, or `None` if the conversation no longer exists. `address` is the
@@ -47,19 +32,15 @@ pub(crate) fn of_message(
     let author = state.display_name(message.author).or_else(|| state.name(message.author));
     let author = author.unwrap_or_else(|| DELETED_USER.to_owned());
     let group = state.group_participants(reader, message.conversation);
-    // "in" is the same word in both languages.
-    let title = match (tag.starts_with('@'), group.is_empty()) {
-        (true, _) => author,
-        (false, true) => format!("{author} in {tag}"),
-        (false, false) => format!("{author} in {}", group.join(", ")),
-    };
-    let body = match language {
-        Language::English => "New message",
-        Language::German => "Neue Nachricht",
+    let place = if group.is_empty() { tag.clone() } else { group.join(", ") };
+    let title = if tag.starts_with('@') {
+        author
+    } else {
+        language.text("notification.title", &[("author", &author), ("place", &place)])
     };
     Some(Notification {
         title: one_line(&title, TITLE_CHARS_MAX),
-        body: body.to_owned(),
+        body: language.text("notification.message", &[]),
         navigate: format!("{address}/#/m/{}", message.id),
         tag,
         lang: language.code(),
@@ -75,12 +56,8 @@ pub(crate) fn of_call(
     address: &str,
     language: Language,
 ) -> Option<Notification> {
-    let body = match language {
-        Language::English => "Incoming call",
-        Language::German => "Eingehender Anruf",
-    };
     Some(Notification {
-        body: body.to_owned(),
+        body: language.text("notification.call", &[]),
         data: json!({"message": message.id.to_string(), "call": true}),
         ..of_message(state, reader, message, address, language)?
     })
@@ -94,14 +71,10 @@ pub(crate) fn of_alert(
     language: Language,
 ) -> Option<Notification> {
     let (index, _, ending) = item.ended?;
-    let title = match (ending, language) {
-        (Ending::Reminded, Language::English) => "Reminder",
-        (Ending::Reminded, Language::German) => "Erinnerung",
-        (_, Language::English) => "Message not sent",
-        (_, Language::German) => "Nachricht nicht gesendet",
-    };
+    let title =
+        if ending == Ending::Reminded { "notification.reminder" } else { "notification.unsent" };
     Some(Notification {
-        title: title.to_owned(),
+        title: language.text(title, &[]),
         body: String::new(),
         navigate: format!("{address}/#/activity"),
         tag: format!("scheduled-{id}"),
@@ -122,15 +95,9 @@ pub(crate) fn summary(message: &MessageView) -> Option<String> {
 }
 
 pub(crate) fn test(address: &str, language: Language) -> Notification {
-    let (title, body) = match language {
-        Language::English => ("Test notification", "Push notifications work on this device."),
-        Language::German => {
-            ("Testbenachrichtigung", "Push-Benachrichtigungen funktionieren auf diesem Gerät.")
-        }
-    };
     Notification {
-        title: title.to_owned(),
-        body: body.to_owned(),
+        title: language.text("notification.test", &[]),
+        body: language.text("notification.test.text", &[]),
         navigate: format!("{address}/"),
         tag: "test".to_owned(),
         lang: language.code(),

@@ -196,7 +196,7 @@ impl RequestContext {
             hint: format!(
                 "if that is the right account, sign in without a link; otherwise ask {steps} to issue a new reset or claim link"
             ),
-            ..error
+            ..error.with_field("term", format!("@{name}"))
         }
     }
 

@@ -1,5 +1,7 @@
 // The English and German phrases in which `/remind` reads a time. Both languages are always understood.
 
+export const LANGUAGES = ['en', 'de'];
+
 /** In the order of `Date.getDay`. */
 export const WEEKDAYS = [
   'sunday|sonntag|sun',
