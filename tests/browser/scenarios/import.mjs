@@ -173,13 +173,10 @@ async function issuesClaimLink(ann) {
 }
 
 async function claims(stage, ben, link) {
-  const claim = async (hash) => {
-    await ben.visit(hash);
-    await ben.at("sign-claim").waitFor();
-    await ben.at("sign-password").fill(stage.director.password);
-    await ben.at("sign-claim").click();
-  };
-  await claim(link);
+  await ben.visit(link);
+  await ben.at("sign-claim").waitFor();
+  await ben.at("sign-password").fill(stage.director.password);
+  await ben.at("sign-claim").click();
   await ben.at("claimed-name").getByText("ben").waitFor();
   await ben.at("claimed-done").click();
   await ben.isAt("#general");
@@ -188,10 +185,8 @@ async function claims(stage, ben, link) {
   await ben.unread("#general", 0);
   await ben.signOut();
 
-  stage.mayBeRefused(403);
-  await claim(link);
-  await ben.at("sign-error").getByText("Wenn du dein Konto schon aktiviert hast").waitFor();
-  await ben.at("sign-claimed").click();
+  await ben.visit(link);
+  await ben.at("sign-notice").getByText("already claimed").waitFor();
   await ben.at("sign-in").waitFor();
 }
 
