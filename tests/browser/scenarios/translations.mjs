@@ -22,7 +22,7 @@ const SCREENS = [
   ["cluster", "#/cluster", "node-row"],
 ];
 /** Every screen in every language would take minutes. */
-const INSPECTED = process.env.HOLDFAST_SCREENSHOTS ? SCREENS.map(([name]) => name) : ["channel", "settings"];
+const INSPECTED = ["channel", "settings"];
 /** The words that come from people, from the nodes or from the browser's dates. */
 const DATA =
   /^(ann|ben|general|team|https|meet|example|org|room|AN|BE|Holdfast|Ctrl|Shift|Enter|UTC|[kMGT]?B|Uhr|Jan|Feb|Mär|Apr|Mai|Jun|Jul|Aug|Sep|Okt|Nov|Dez)/;
