@@ -241,7 +241,8 @@ impl State {
     }
 
     /// The account of a link that can still be used.
-    pub(crate) fn unused_reset_link(&self, link: &TokenHash, now_us: u64) -> Option<AccountId> {
+    #[must_use]
+    pub fn unused_reset_link(&self, link: &TokenHash, now_us: u64) -> Option<AccountId> {
         self.reset_link(link, now_us).filter(|_| self.find_link(link).is_some_and(|it| !it.is_used))
     }
 

@@ -90,7 +90,7 @@ impl RequestContext {
     /// The same as for an invite.
     pub fn check_reset_link(&self, from: IpAddr, token: &str) -> Result<bool, ServiceError> {
         let (hash, now_us) = (token_hash(token), self.service.clock_us());
-        self.check_link(from, |state| state.reset_link(&hash, now_us).is_some())
+        self.check_link(from, |state| state.unused_reset_link(&hash, now_us).is_some())
     }
 
     fn check_link(
