@@ -60,8 +60,7 @@ const PERMISSIONS: &str = "camera=(), display-capture=(), geolocation=(), microp
 /// `GET /`.
 pub(crate) async fn index(State(api): State<Api>, headers: HeaderMap) -> Response {
     let clients = api.service.clients();
-    let head = HEAD.replace(NODES, &escape(&clients.join(" "))).replace(PAGE, &BUILD.name);
-    let head = head.replace(LANGUAGES, &escape(&in_every_language("language")));
+    let head = BUILD_HEAD.replace(NODES, &escape(&clients.join(" ")));
     let coding = compression::choose(&headers);
     // The head contains the build id, so its hash covers the rest too.
     let tag = tag(coding.map_or("", |(name, _)| name), head.as_bytes());
@@ -177,6 +176,11 @@ static BUILD: LazyLock<Build> = LazyLock::new(|| {
         script: hash_between("<script type=\"module\">", "</script>"),
         style: hash_between("<style>", "</style>"),
     }
+});
+
+/// [`HEAD`] with the values that are the same for every request.
+static BUILD_HEAD: LazyLock<String> = LazyLock::new(|| {
+    HEAD.replace(PAGE, &BUILD.name).replace(LANGUAGES, &escape(&in_every_language("language")))
 });
 
 /// Returns the cluster status with this node's web client build id, so that an outdated web client can offer to
