@@ -4,6 +4,7 @@
 // that this window has had already is not offered again.
 
 import { h } from './dom.js';
+import { pageBuild } from './offline/record.js';
 import { t } from './words.js';
 
 const HAD = 'holdfast-pages';
@@ -11,7 +12,7 @@ const KEPT_MAX = 9;
 
 /** @param {import('./app.js').App} app */
 export function offerFresh(app) {
-  const own = document.querySelector('meta[name="holdfast-page"]')?.getAttribute('content');
+  const own = pageBuild();
   if (!own) return;
   const had = new Set([own]);
   try {

@@ -3,6 +3,7 @@
 // The account's preference decides. Before it is known, the page uses the language that it had last, or the browser's.
 // That catalog is stored in the browser, so that the page starts at once, and without a network.
 
+import { pageBuild } from '../offline/record.js';
 import { fits, language, speak } from '../words.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -14,14 +15,9 @@ const STORED_CATALOG = 'holdfast-catalog';
 /** After this time, the page starts in English. */
 const LOAD_TIMEOUT_MS = 5_000;
 
-/** @param {string} name */
-function meta(name) {
-  return document.querySelector(`meta[name="holdfast-${name}"]`)?.getAttribute('content') ?? '';
-}
-
 /** Each language's name in that language, by its code. @returns {Record<string, string>} */
 export function languageNames() {
-  return JSON.parse(meta('languages'));
+  return JSON.parse(document.querySelector('meta[name="holdfast-languages"]')?.getAttribute('content') ?? '');
 }
 
 /**
@@ -73,7 +69,7 @@ async function textsOf(code) {
   /** @type {Catalog | null} */
   const stored = JSON.parse(read(STORED_CATALOG) ?? 'null');
   const kept = stored?.code === code ? stored : null;
-  const isCurrent = kept?.build === meta('page');
+  const isCurrent = kept?.build === pageBuild();
   const catalog = isCurrent || (kept && !navigator.onLine) ? kept : ((await download(code)) ?? kept);
   return catalog && Object.fromEntries(Object.entries(catalog.texts).filter(([key, text]) => fits(key, text)));
 }

@@ -77,8 +77,7 @@ mod tests {
     #[test]
     fn values_are_inserted_once_in_every_language() {
         for language in Language::all() {
-            let text =
-                language.text("notification.title", &[("author", "{place}"), ("place", "#ops")]);
+            let text = language.text("notice.in", &[("name", "{place}"), ("place", "#ops")]);
             assert_eq!(
                 (text.matches("{place}").count(), text.matches("#ops").count()),
                 (1, 1),

@@ -36,7 +36,7 @@ pub(crate) fn of_message(
     let title = if tag.starts_with('@') {
         author
     } else {
-        language.text("notification.title", &[("author", &author), ("place", &place)])
+        language.text("notice.in", &[("name", &author), ("place", &place)])
     };
     Some(Notification {
         title: one_line(&title, TITLE_CHARS_MAX),
@@ -57,7 +57,7 @@ pub(crate) fn of_call(
     language: Language,
 ) -> Option<Notification> {
     Some(Notification {
-        body: language.text("notification.call", &[]),
+        body: language.text("call.incoming", &[]),
         data: json!({"message": message.id.to_string(), "call": true}),
         ..of_message(state, reader, message, address, language)?
     })
