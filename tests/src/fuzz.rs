@@ -140,6 +140,7 @@ pub const TARGETS: &[Target] = &[
     joining::MESSAGE,
     #[cfg(feature = "node-parsers")]
     offsite::INDEX,
+    #[cfg(feature = "node-parsers")]
     offsite::TAIL,
     #[cfg(feature = "node-parsers")]
     offsite::SECRETS,
