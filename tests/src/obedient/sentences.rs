@@ -117,7 +117,8 @@ fn action(text: &str) -> Option<(Action, On)> {
     let all = [
         (
             Action::Start,
-            about("start ", ", and if ")
+            about("start as many of ", " as you can, and if ")
+                .or_else(|| about("start ", ", and if "))
                 .filter(|_| text.ends_with(" stops again, read the last error in its log")),
         ),
         (Action::PutBack, about("stop ", ", put that directory back, and start it")),

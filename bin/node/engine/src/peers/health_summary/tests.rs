@@ -299,7 +299,11 @@ fn a_voter_that_waits_after_a_reboot_names_its_peers_and_the_command() {
         text.starts_with("chat is down: after a reboot, node 3 waits for node 1 or 2 to confirm"),
         "{text}"
     );
-    assert!(text.contains("Start nodes 1 and 2") && text.contains(" continue-alone"), "{text}");
+    assert!(
+        text.contains("Start as many of nodes 1 and 2 as you can")
+            && text.contains(" continue-alone"),
+        "{text}"
+    );
     // A lost disk is no reason to recover from a backup, because the survivor can continue.
     let health = VoterView { lost_disks: vec![1, 2], ..waiting }.health();
     assert!(!health.needs_recovery && health.waiting == [3]);
