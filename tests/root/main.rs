@@ -8,6 +8,7 @@
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
 //! - `clocks`: clock jumps and a wrong first start lose no message
 //! - `confirmed_time`: downtime counts for retention only if an owner confirms or trusts it
+//! - `daylight_saving`: a repeating reminder keeps its local time
 //! - `failed_disk`: a failed write or fsync stops the node with a clear error and loses no message
 //! - `full_disk`: a full disk rejects only writes, and recovery is automatic
 //! - `namespaces`: five hosts in network namespaces, partitioned and healed
@@ -22,7 +23,7 @@
 //! - `wal_large_sectors`: on a disk with 4,096-byte sectors, appends are direct and rewrite no sector
 //! - `wal_syscall_faults`: a failed write or sync ends the process, and a restart loses nothing acknowledged
 //!
-//! Labels such as `F16` refer to the rules in `docs/internals/pitfalls.md`.
+//! Labels such as `F16` refer to the rules in `tests/crash_recovery/wal_rule_coverage.rs`.
 
 mod addresses;
 mod backup_sync_order;
@@ -32,6 +33,7 @@ mod clock_gaps;
 mod clock_team;
 mod clocks;
 mod confirmed_time;
+mod daylight_saving;
 mod disk_pressure;
 mod failed_disk;
 mod full_disk;
