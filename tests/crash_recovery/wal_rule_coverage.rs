@@ -1,4 +1,4 @@
-//! Checks that each of the 24 disk rules (`docs/internals/pitfalls.md`) has a test.
+//! Checks that each of the 24 disk rules has a test.
 //!
 //! A test names its rules in its doc comment: `/// F7: ...`.
 //! `cargo test -p crash-recovery every_rule -- --nocapture` prints the list.
@@ -21,7 +21,7 @@ const RULES: [&str; 24] = [
     "the directory is synced after a file is created, before anything refers to the file",
     "nothing durable refers to an unsynced file length",
     "a crash can leave a tail of zeros",
-    "segments are filled with real zeros and synced, then overwritten",
+    "segments are filled with real zeros or allocated, never sparse, and synced before use",
     "fdatasync on the hot path, never fsync",
     "only single-sector writes are atomic",
     "a durable batch shares no sector with a new one",
