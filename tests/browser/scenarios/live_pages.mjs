@@ -3,7 +3,8 @@
 // - a live page shows the same as a new one;
 // - a view has not moved without input, unless it showed the real end of its conversation;
 // - no message has become read that was not on an attended screen, unless its reader has skipped it;
-// - a list that was read to its end has no badge.
+// - a list that was read to its end has no badge;
+// - links and Back have moved the view, and a reload has kept what was marked unread.
 //
 // `HOLDFAST_SEED` chooses another sequence, and `HOLDFAST_ROUNDS` its length.
 
@@ -12,11 +13,11 @@ import { isDeepStrictEqual } from "node:util";
 
 import { blur, comeBack, walkAway, watchEyes } from "../stage/attention.mjs";
 import { times } from "../stage/crowd.mjs";
-import { boxHolds, navigate } from "../stage/screen.mjs";
+import { boxHolds, isOnScreen, navigate } from "../stage/screen.mjs";
 import { eventually, pause } from "../stage/wait.mjs";
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
-const ROUNDS = Number(process.env.HOLDFAST_ROUNDS ?? 18);
+const ROUNDS = Number(process.env.HOLDFAST_ROUNDS ?? 19);
 const CHANNELS = ["large", "small"];
 /** Nodes coalesce the reactions in a channel of more than 100 members. */
 const BYSTANDERS = 100;
@@ -25,6 +26,8 @@ const BURST = 120;
 const DELAY_MAX_MS = 200;
 /** A page that moves by itself does so within this time. */
 const WATCH_MS = 300;
+/** Longer than a page takes to send a read marker. */
+const MARKER_MS = 700;
 const WIDTHS = [1_280, 1_000, 800];
 const EMOJI = ["\u{1f44d}", "\u{1f389}"];
 
@@ -49,8 +52,9 @@ export async function play(stage) {
   for (const channel of CHANNELS) await team.reply(channel, await team.post(channel, users[0].api));
   for (const channel of CHANNELS) await team.reply(channel, await team.post(channel, users[1].api));
   stage.nodesMayDie();
-  // A read marker may be in flight when its user leaves on another device.
-  stage.mayBeRefused(403);
+  // A read marker may be in flight when its user leaves on another device, and one link leads to a hidden message.
+  stage.mayBeRefused(403, 404);
+  await writer.must("POST", "/v1/channels", { name: "secret", private: true });
 
   const failures = [];
   const nextInput = deck(Object.keys(INPUTS));
@@ -126,11 +130,58 @@ const INPUTS = {
     await navigate(user.person, `#/c/${channel}`);
     user.anchor = null;
   },
+  /** Sending skips nothing. */
   async write({ user, team, channel }) {
+    await user.go("#/activity");
+    await times(BURST, () => team.post(channel));
     await user.go(`#/c/${channel}`);
-    await user.person.say(`from the page ${below(1_000)}`);
-    user.mayHaveRead(channel, team.lastSeq(channel));
-    user.anchor = null;
+    await user.send(user.person.at("conversation-pane"));
+  },
+  async answer({ user, team, channel }) {
+    const root = await team.post(channel, user.api);
+    await times(40, () => team.reply(channel, root));
+    await user.go(`#/c/${channel}/${root.seq}/thread`);
+    await user.send(user.person.at("thread"));
+  },
+  async reload({ user, team, channel }) {
+    const { text, seq } = await team.post(channel);
+    await user.openAtEnd(channel);
+    await user.person.act(text, "unread-again");
+    const isUnread = async () => new Map(await user.markers()).get(channel) < seq;
+    await eventually("it is marked unread", isUnread);
+    await user.addEyes(user.person.page);
+    await user.person.page.reload();
+    await user.isIdle();
+    await pause(MARKER_MS);
+    return (await isUnread()) ? null : "a reload has read what was marked unread";
+  },
+  async links({ user, team, channel }) {
+    const { person } = user;
+    const word = `needle${team.count}x`;
+    const old = await team.writer.send(`#${channel}`, word);
+    await times(60, () => team.post(channel));
+    const newest = await team.post(channel);
+    await user.openAtEnd(channel);
+    const problems = [];
+    const expect = async (problem, { id }, act) => {
+      await act();
+      await user.isIdle();
+      await pause(WATCH_MS);
+      if (!(await isOnScreen(person.at("messages").locator(`.message[data-id="${id}"]`)))) problems.push(problem);
+    };
+    await person.page.keyboard.press("Control+Shift+F");
+    await person.at("search-input").fill(word);
+    await person.page.keyboard.press("Enter");
+    const hit = () => person.at("search-hit").filter({ hasText: word }).click();
+    await expect("a hit is not shown", old, hit);
+    await user.scroll(900);
+    await expect("the same hit is not shown again", old, hit);
+    await expect("Back does not return to the end", newest, () => person.page.goBack());
+    await person.at("search-close").click();
+    await user.openAtEnd(channel);
+    const hidden = await team.writer.send("#secret", "hidden");
+    await expect("a link to a hidden message leaves the place", newest, () => user.go(`#/m/${hidden.id}`));
+    return problems.join(", ");
   },
   /** The window stays open, and its user is in another one or gone. */
   async away({ user, team, channel }) {
@@ -157,9 +208,11 @@ const INPUTS = {
     await page.setViewportSize({ width: WIDTHS[0], height: 800 });
     user.anchor = null;
   },
+  /** The user's reply from another device, or a scheduled one, reads nothing. */
   async longThread({ user, team, channel }) {
     const root = await team.post(channel, user.api);
     await times(40, () => team.reply(channel, root));
+    await team.post(channel, user.api, { reply_to: root.id, thread_only: true });
     await user.go(`#/c/${channel}/${root.seq}/thread`);
   },
   async jump({ user, team, channel }) {
@@ -335,6 +388,15 @@ class User {
   async go(hash) {
     await navigate(this.person, hash);
     await this.isIdle();
+    this.anchor = null;
+  }
+
+  async send(pane) {
+    const text = `from the page ${below(1_000_000)}`;
+    await pane.getByTestId("composer").first().fill(text);
+    await this.person.page.keyboard.press("Enter");
+    await this.person.seesSent(text);
+    await pause(MARKER_MS);
     this.anchor = null;
   }
 

@@ -19,6 +19,7 @@ export async function play(stage) {
   await ben.must("PATCH", "/v1/admin/settings", { undo_within: 0 });
   await ben.must("PATCH", "/v1/channels/brief", { retention: 3_600 });
   await times(60, (number) => ben.send("#general", `line ${number}`));
+  await ben.must("PUT", `/v1/messages/${(await ben.history("#general")).at(-1).id}/reactions/%F0%9F%91%8D`);
   await api.must("POST", "/v1/read-all");
   for (const to of ["#plans", "#doomed", "#brief", "@ann"]) await ben.send(to, `kept in ${to.slice(1)}`);
   stage.nodesMayDie();
@@ -80,6 +81,8 @@ async function tunnel({ stage, ann, api, ben, has }) {
   }
   await navigate(ann, "#/c/general");
   await ann.sees(deleted.text);
+  await ann.message(deleted.text).getByTestId("reaction").tap();
+  await ann.at("toast").getByText("This needs a connection.").waitFor();
   await ann.say("from the tunnel");
   await ann.sees("from the tunnel");
   await inspect(ann, "snapshot-channel");

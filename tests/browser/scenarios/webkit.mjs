@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { testId } from "../stage/firefox.mjs";
 import { storedText } from "../stage/storage.mjs";
-import { eventually } from "../stage/wait.mjs";
+import { eventually, pause } from "../stage/wait.mjs";
 import { KEYS } from "../stage/webkit.mjs";
 
 export { openStage } from "../stage/webkit.mjs";
@@ -35,6 +35,7 @@ export async function play(stage) {
   await catchingUp(ann, account, ben);
   await media(ann);
   await call(ann, ben);
+  await otherWindow(stage, ann, account, ben);
   await outage(stage, ann, ben);
   await failover(stage, ann, ben);
   await ann.watch();
@@ -131,6 +132,24 @@ async function call(ann, ben) {
   await ben.send("@ann", `https://meet.invalid/${"0f".repeat(16)}`);
   await eventually("it rings", () => ann.evaluate(() => globalThis.hasSounded === true));
   await ann.click(testId("call-decline"));
+}
+
+/** The focus really leaves the window, which stays visible. */
+async function otherWindow(stage, ann, account, ben) {
+  const unread = async () =>
+    (await account.must("GET", "/v1/conversations")).items.find((it) => it.conversation === "#talk").unread;
+  await eventually("all is read", async () => (await unread()) === 0);
+  const own = await stage.command("GET", "/window");
+  const { handle } = await stage.command("POST", "/window/new", { type: "window" });
+  await stage.command("POST", "/window", { handle });
+  await eventually("the other window has the focus", () => ann.evaluate(() => document.hasFocus()));
+  await ben.send("#talk", "while she is elsewhere");
+  await pause(1_000);
+  assert.equal(await unread(), 1);
+  await stage.command("DELETE", "/window");
+  await stage.command("POST", "/window", { handle: own });
+  await ann.click(COMPOSER);
+  await eventually("it is read", async () => (await unread()) === 0);
 }
 
 async function catchingUp(ann, account, ben) {
