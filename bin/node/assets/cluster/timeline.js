@@ -64,8 +64,7 @@ export function survivedFailures(events, sinceMs) {
     .slice(-1);
   const summary = t('timeline.survived', {
     n: ids.length,
-    first: ids.slice(0, -1).join(', '),
-    last: ids[ids.length - 1],
+    ids: new Intl.ListFormat(locale()).format(ids.map(String)),
   });
   return {
     text: [summary, ...failover.map(describeEvent)].join(' '),
