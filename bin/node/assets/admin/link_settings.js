@@ -3,7 +3,7 @@
 import { h, set, show } from '../dom.js';
 import { t } from '../words.js';
 import { input } from '../ui/forms.js';
-import { LiveForm, textField } from '../ui/live_form.js';
+import { LiveForm, Setting, textField } from '../ui/live_form.js';
 
 export class LinkSettings {
   /** @param {import('../app.js').App} app @param {(settings: object) => Promise<unknown>} save */
@@ -11,7 +11,9 @@ export class LinkSettings {
     this.app = app;
     const options = ['off', 'public', 'all'].map((value) => h('option', { value }, t(`previews.${value}`)));
     this.scope = h('select', { 'data-testid': 'link-previews' }, ...options);
-    this.previews = new LiveForm('link-previews', { link_previews: textField(this.scope) }, save);
+    this.previews = new Setting(this.scope, { title: t('previews.title'), note: t('previews.text') }, (scope) =>
+      save({ link_previews: scope }),
+    );
     this.url = input('call_url', {
       id: 'call-url',
       type: 'url',
@@ -22,26 +24,18 @@ export class LinkSettings {
     this.calls = new LiveForm('call-url', { url: textField(this.url) }, ({ url }) =>
       save({ call_url: String(url).trim() }),
     );
-    const about = (/** @type {string} */ title, /** @type {string} */ text) => [
-      h('b', {}, title),
-      h('small', { class: 'muted' }, text),
-    ];
     this.element = h(
       'div',
       { class: 'stack', hidden: true },
-      h(
-        'div',
-        { class: 'panel setting', ...this.previews.onChange },
-        h('label', { class: 'choice' }, h('span', {}, ...about(t('previews.title'), t('previews.text'))), this.scope),
-        this.previews.result,
-      ),
+      this.previews.element,
       h(
         'form',
         { class: 'panel', ...this.calls.onSubmit },
         h(
           'label',
           { for: 'call-url', class: 'card-text' },
-          ...about(t('call.url'), t('call.url.text', { example: 'https://meet.example.org/{room}' })),
+          h('b', {}, t('call.url')),
+          h('small', { class: 'muted' }, t('call.url.text', { example: 'https://meet.example.org/{room}' })),
         ),
         h(
           'div',
@@ -57,7 +51,7 @@ export class LinkSettings {
   /** @param {{link_previews?: string, call_url?: string}} settings they are absent until every node supports them */
   draw({ link_previews, call_url = '' }) {
     show(this.element, link_previews !== undefined);
-    this.previews.draw({ link_previews: link_previews ?? 'off' });
+    this.previews.show(link_previews ?? 'off');
     set(this.scope, 'disabled', this.app.team.role !== 'owner');
     this.calls.draw({ url: call_url });
   }

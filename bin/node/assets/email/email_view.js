@@ -5,6 +5,7 @@ import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inform } from '../view/dialogs.js';
 import { button, field, input, openForm } from '../ui/forms.js';
+import { Setting } from '../ui/live_form.js';
 import { Reauthentication, askInDialog } from '../sign_in/reauthentication.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -95,18 +96,9 @@ export class EmailSettings {
       row,
       this.pending,
     );
-    this.isSaving = false;
-    this.box = h('input', {
-      type: 'checkbox',
-      'data-testid': 'email-notifications',
-      onchange: () => this.saveSwitch(),
-    });
-    this.note = h('small', { class: 'muted' });
-    this.notifications = h(
-      'label',
-      { class: 'panel choice' },
-      h('span', {}, h('b', {}, t('email.notifications')), this.note),
-      this.box,
+    this.box = h('input', { type: 'checkbox', 'data-testid': 'email-notifications' });
+    this.notifications = new Setting(this.box, { title: t('email.notifications') }, (notifications) =>
+      app.email.change('PATCH', { notifications }),
     );
   }
 
@@ -122,7 +114,7 @@ export class EmailSettings {
       this.isLoaded = true;
       this.app.email.load();
     }
-    for (const element of [this.address, this.notifications]) show(element, isAvailable && status !== null);
+    for (const element of [this.address, this.notifications.element]) show(element, isAvailable && status !== null);
     const { email, unconfirmed, directory_email, notifications } = status ?? {};
     const recipient = email ?? directory_email;
     say(
@@ -133,17 +125,9 @@ export class EmailSettings {
     show(this.remove, Boolean(email || unconfirmed));
     say(this.pending, unconfirmed ? t('email.pending', { email: visible(unconfirmed) }) : '');
     show(this.pending, Boolean(unconfirmed));
-    say(this.note, t(recipient ? 'email.notifications.text' : 'email.notifications.none'));
+    say(this.notifications.note, t(recipient ? 'email.notifications.text' : 'email.notifications.none'));
     this.box.disabled = !recipient;
-    if (!this.isSaving) this.box.checked = Boolean(recipient && notifications);
-  }
-
-  async saveSwitch() {
-    const { app } = this;
-    this.isSaving = true;
-    await app.email.change('PATCH', { notifications: this.box.checked }).catch((error) => app.toast(error));
-    this.isSaving = false;
-    app.tell();
+    this.notifications.show(Boolean(recipient && notifications));
   }
 }
 

@@ -64,10 +64,14 @@ export function endField({ clock }, until) {
  * @param {boolean} [unsuspends] whether the same request unsuspends the guest
  */
 export function openGuestEnd(app, { name, until }, onChange, unsuspends = false) {
+  const content = endField(app, until);
+  const shown = content.querySelector('input')?.value;
   openForm(
     { title: t('guest.end.title', { name }), action: t(unsuspends ? 'team.readmit' : 'channel.save') },
-    [endField(app, until)],
+    [content],
     async ({ day }) => {
+      // An unedited day must not undo the change of another admin.
+      if (day === shown && !unsuspends) return;
       await app.team.change(name, { until: endOf(day) ?? 'never', ...(unsuspends && { suspended: false }) });
       onChange();
     },

@@ -4,16 +4,15 @@ import { NAME_CHARS_MAX } from './sections.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { field, input, openForm, select } from '../ui/forms.js';
+import { openLiveForm, textField } from '../ui/live_form.js';
 import { menu } from '../view/popover.js';
 
 /** @typedef {import('../app.js').App} App */
 
 const NEW = '+';
 
-/** @param {string} [value] */
-function nameInput(value) {
+function nameInput() {
   return input('name', {
-    value,
     maxlength: NAME_CHARS_MAX,
     pattern: '.*\\S.*',
     dir: 'auto',
@@ -55,6 +54,23 @@ export function openSectionChoice(app, conversation) {
   );
 }
 
+/** @param {App} app @param {string} id */
+function openSectionName(app, id) {
+  const name = nameInput();
+  const find = () => app.sections.all.find((section) => section.id === id);
+  const form = {
+    title: t('sections.rename'),
+    action: t('channel.save'),
+    content: [field(t('sections.name'), name)],
+    fields: { name: textField(name) },
+    current: () => ({ name: find()?.name ?? name.value }),
+  };
+  openLiveForm(app, form, async (changes) => {
+    const section = find();
+    if (section && 'name' in changes) await app.sections.save({ ...section, name: name.value.trim() });
+  });
+}
+
 /** @param {App} app @param {HTMLElement} anchor @param {string} id */
 export function openSectionMenu(app, anchor, id) {
   const { all } = app.sections;
@@ -65,14 +81,8 @@ export function openSectionMenu(app, anchor, id) {
     testid: `section-${name}`,
     act: () => Promise.resolve(act()).catch((error) => app.toast(error)),
   });
-  const rename = () =>
-    openForm(
-      { title: t('sections.rename'), action: t('channel.save') },
-      [field(t('sections.name'), nameInput(all[index].name))],
-      ({ name }) => app.sections.save({ ...all[index], name }),
-    );
   menu(anchor, t('sections.options'), [
-    item('edit', 'rename', rename),
+    item('edit', 'rename', () => openSectionName(app, id)),
     ...(index > 0 ? [item('up', 'up', () => app.sections.shift(id, -1))] : []),
     ...(index < all.length - 1 ? [item('down', 'down', () => app.sections.shift(id, 1))] : []),
     item('trash', 'delete', () => app.sections.remove(id)),

@@ -7,7 +7,8 @@ import { MINUTE_MS, daysLater, fullTime } from '../time/local_time.js';
 import { isSoundOn, playTone, setSound } from './sound.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
-import { button, field, input, openForm, select } from '../ui/forms.js';
+import { button, field, input, select } from '../ui/forms.js';
+import { Setting, openLiveForm, textField } from '../ui/live_form.js';
 import { menu } from '../view/popover.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -37,28 +38,20 @@ export class NotificationControls {
     /** It is shown with the other quiet hours. */
     this.daysRow = row('days', this.days, openDays);
     const levels = ['all', 'mentions', 'none'].map((value) => h('option', { value }, t(`notify.${value}`)));
-    this.level = h(
-      'select',
-      { 'data-testid': 'default-level', onchange: () => app.kept.set('notify', this.level.value) },
-      ...levels,
+    const about = (/** @type {string} */ name) => ({ title: t(`controls.${name}`), note: t(`controls.${name}.text`) });
+    this.level = new Setting(h('select', { 'data-testid': 'default-level' }, ...levels), about('level'), (level) =>
+      app.kept.put('notify', level),
     );
-    this.sound = h('input', {
-      type: 'checkbox',
-      'data-testid': 'sound',
-      onchange: () => (setSound(this.sound.checked), playTone()),
+    this.sound = new Setting(h('input', { type: 'checkbox', 'data-testid': 'sound' }), about('sound'), async (isOn) => {
+      setSound(isOn);
+      playTone();
+      this.sound.show(isOn);
     });
-    const choice = (/** @type {string} */ name, /** @type {HTMLElement} */ control) =>
-      h(
-        'label',
-        { class: 'choice' },
-        h('span', {}, h('b', {}, t(`controls.${name}`)), h('small', { class: 'muted' }, t(`controls.${name}.text`))),
-        control,
-      );
     this.element = h(
       'div',
       { class: 'panel notification-controls' },
-      choice('level', this.level),
-      choice('sound', this.sound),
+      this.level.element,
+      this.sound.element,
       row('pause', this.pause, openPause),
       row('keywords', this.keywords, openKeywords),
     );
@@ -68,7 +61,8 @@ export class NotificationControls {
     const { app } = this;
     const { items, is_there } = app.kept;
     for (const element of [this.element, this.daysRow]) show(element, is_there);
-    [this.level.value, this.sound.checked] = [app.kept.defaultLevel, isSoundOn()];
+    this.level.show(app.kept.defaultLevel);
+    this.sound.show(isSoundOn());
     const days = WEEK.flatMap((day) => {
       const value = items.get(`quiet:${DAYS[day]}`);
       return value
@@ -107,42 +101,57 @@ function dayName(day) {
   return new Date(2023, 0, 1 + day).toLocaleDateString(locale(), { weekday: 'short' });
 }
 
-/** @param {App} app */
-function openDays({ kept }) {
+/**
+ * The controls for one day's quiet hours.
+ * @param {number} day
+ * @param {string[]} usual the times that are offered first
+ */
+function dayRow(day, usual) {
   const options = [...Object.entries(DAY_MODES), ['custom', 'custom']].map(([value, name]) => [
     value,
     t(`controls.day.${name}`),
   ]);
-  const rows = WEEK.map((day) => {
-    const value = kept.items.get(`quiet:${DAYS[day]}`) ?? '';
-    const mode = select(DAYS[day], options, DAY_MODES[value] ? value : 'custom');
-    const hours = DAY_MODES[value] ? (kept.quietHours ?? ['18:00', '09:00']) : value.split('-');
-    const ends = ['from', 'to'].map((end, at) =>
-      input(`${DAYS[day]}-${end}`, {
-        type: 'time',
-        value: hours[at],
-        'aria-label': `${dayName(day)}: ${t(`calling.${end}`)}`,
-      }),
-    );
-    const times = h('fieldset', { class: 'two' }, ...ends);
-    const update = () => (times.hidden = times.disabled = mode.value !== 'custom');
-    mode.addEventListener('change', update);
-    update();
-    return h('div', { class: 'quiet-day' }, h('label', { class: 'choice' }, dayName(day), mode), times);
-  });
-  openForm(
-    { title: t('controls.days'), action: t('channel.save') },
-    [h('p', { class: 'muted' }, t('controls.days.note')), ...rows],
-    async (values) => {
-      if (DAYS.some((day) => values[day] === 'custom' && values[`${day}-from`] === values[`${day}-to`]))
-        throw new ApiError(400, 'quiet_hours_empty');
-      const days = DAYS.map((day) => [
-        `quiet:${day}`,
-        values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day],
-      ]);
-      await kept.putAll(days.filter(([key, value]) => value !== (kept.items.get(key) ?? '')));
-    },
+  const mode = select(DAYS[day], options);
+  const ends = ['from', 'to'].map((end) =>
+    input(`${DAYS[day]}-${end}`, { type: 'time', 'aria-label': `${dayName(day)}: ${t(`calling.${end}`)}` }),
   );
+  const times = h('fieldset', { class: 'two' }, ...ends);
+  const update = () => (times.hidden = times.disabled = mode.value !== 'custom');
+  mode.addEventListener('change', update);
+  return {
+    element: h('div', { class: 'quiet-day' }, h('label', { class: 'choice' }, dayName(day), mode), times),
+    read: () => (mode.value === 'custom' ? `${ends[0].value}-${ends[1].value}` : mode.value),
+    write(/** @type {unknown} */ current) {
+      const value = String(current);
+      mode.value = DAY_MODES[value] ? value : 'custom';
+      [ends[0].value, ends[1].value] = DAY_MODES[value] ? usual : value.split('-');
+      update();
+    },
+  };
+}
+
+/** Refuses quiet hours that end when they begin. @param {string} hours */
+export function checkHours(hours) {
+  const [from, to] = hours.split('-');
+  if (from === to) throw new ApiError(400, 'quiet_hours_empty');
+}
+
+/** @param {App} app */
+function openDays(app) {
+  const usual = app.kept.quietHours ?? ['18:00', '09:00'];
+  const fields = Object.fromEntries(WEEK.map((day) => [`quiet:${DAYS[day]}`, dayRow(day, usual)]));
+  const form = {
+    title: t('controls.days'),
+    action: t('channel.save'),
+    content: [h('p', { class: 'muted' }, t('controls.days.note')), ...Object.values(fields).map((it) => it.element)],
+    fields,
+    current: () => Object.fromEntries(Object.keys(fields).map((key) => [key, app.kept.items.get(key) ?? ''])),
+  };
+  openLiveForm(app, form, async (changes) => {
+    const days = Object.entries(changes).map(([key, hours]) => [key, String(hours)]);
+    for (const [, hours] of days) checkHours(hours);
+    await app.kept.putAll(days);
+  });
 }
 
 /** @param {App} app */
@@ -152,17 +161,21 @@ function keywordsOf(app) {
 
 /** @param {App} app */
 function openKeywords(app) {
-  const list = h('textarea', { name: 'keywords', rows: '3', dir: 'auto' }, keywordsOf(app));
-  openForm(
-    { title: t('controls.keywords'), action: t('channel.save') },
-    [field(t('controls.keywords.label'), list, t('controls.keywords.note'))],
-    async (values) => {
-      // Arabic, Chinese and Japanese have their own commas.
-      const keywords = values.keywords
-        .split(/[\n,\u060c\u3001\uff0c]/)
-        .map((word) => word.trim())
-        .filter(Boolean);
-      await app.api.call('PUT', '/v1/me/keywords', { keywords });
-    },
-  );
+  const list = h('textarea', { name: 'keywords', rows: '3', dir: 'auto' });
+  const form = {
+    title: t('controls.keywords'),
+    action: t('channel.save'),
+    content: [field(t('controls.keywords.label'), list, t('controls.keywords.note'))],
+    fields: { typed: textField(list) },
+    current: () => ({ typed: keywordsOf(app) }),
+  };
+  openLiveForm(app, form, async ({ typed }) => {
+    if (typeof typed !== 'string') return;
+    // Arabic, Chinese and Japanese have their own commas.
+    const keywords = typed
+      .split(/[\n,\u060c\u3001\uff0c]/)
+      .map((word) => word.trim())
+      .filter(Boolean);
+    await app.api.call('PUT', '/v1/me/keywords', { keywords });
+  });
 }

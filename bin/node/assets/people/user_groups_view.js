@@ -3,7 +3,8 @@
 import { h } from '../dom.js';
 import { t } from '../words.js';
 import { confirm } from '../view/dialogs.js';
-import { button, field, input, openForm, showRows } from '../ui/forms.js';
+import { button, field, input, showRows } from '../ui/forms.js';
+import { openLiveForm, textField } from '../ui/live_form.js';
 
 const NAMED_MEMBERS_MAX = 8;
 
@@ -54,31 +55,35 @@ export class UserGroupsPanel {
 
   /** @param {string} name empty for a new group */
   edit(name) {
-    const { api, userGroups } = this.app;
-    const group = userGroups.items.find((it) => it.name === name);
-    const fields = [
-      ...(group ? [] : [field(t('groups.name'), input('name', { maxlength: '33', placeholder: 'oncall' }))]),
-      field(
-        t('talk.members'),
-        h(
-          'textarea',
-          { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' },
-          group?.users.join(', '),
-        ),
-        t('groups.members.note'),
-      ),
-      field(t('groups.bot'), input('bot', { required: false, value: group?.bot }), t('groups.bot.note')),
-    ];
-    openForm({ title: group ? `@${name}` : t('groups.create'), action: t('channel.save') }, fields, async (values) => {
-      const users = values.users.split(/[\s,]+/).filter(Boolean);
+    const { app } = this;
+    const newName = input('name', { maxlength: '33', placeholder: 'oncall' });
+    const members = h('textarea', { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' });
+    const bot = input('bot', { required: false });
+    const form = {
+      title: name ? `@${name}` : t('groups.create'),
+      action: t('channel.save'),
+      content: [
+        ...(name ? [] : [field(t('groups.name'), newName)]),
+        field(t('talk.members'), members, t('groups.members.note')),
+        field(t('groups.bot'), bot, t('groups.bot.note')),
+      ],
+      fields: { users: textField(members), bot: textField(bot) },
+      current() {
+        const group = app.userGroups.items.find((it) => it.name === name);
+        return { users: group?.users.join(', ') ?? '', bot: group?.bot ?? '' };
+      },
+    };
+    openLiveForm(app, form, async (changes) => {
       const change = {
-        ...(users.join() !== group?.users.join() && { users }),
-        ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }),
+        ...((!name || 'users' in changes) && { users: members.value.split(/[\s,]+/).filter(Boolean) }),
+        ...('bot' in changes && { bot: bot.value.trim() }),
       };
-      if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
-      else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);
+      if (!name) await app.api.post('/v1/usergroups', { name: newName.value.trim(), ...change });
+      else if (Object.keys(change).length > 0) await app.api.call('PATCH', `/v1/usergroups/${name}`, change);
       await this.load();
     });
+    // Groups have no events, and the list may be old.
+    if (name) this.load();
   }
 
   /** @param {string} name */

@@ -17,7 +17,8 @@ import { parseReminder } from './reminder_text.js';
 import { parseInvocation } from '../commands/slash_commands.js';
 import { language, t } from '../words.js';
 import { confirmBroadcast } from '../composer/broadcast.js';
-import { field, input, openForm, select } from '../ui/forms.js';
+import { field, input, select } from '../ui/forms.js';
+import { openLiveForm, textField } from '../ui/live_form.js';
 
 /** @typedef {import('../app.js').App} App */
 
@@ -52,24 +53,36 @@ export function openSchedule(app, draft) {
   };
   preset.addEventListener('change', fill);
   fill();
-  const text = h(
-    'textarea',
-    { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message },
-    draft.text,
-  );
+  const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message });
   const every = select(
     'every',
     ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]),
-    draft.every,
   );
   const mayRepeat = kind === 'reminder' || hasLevel19(app);
-  const fields = [
+  const content = [
     ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
     field(t('scheduled.when'), preset, zoneName()),
     h('div', { class: 'two' }, field(t('scheduled.date'), day), field(t('scheduled.time'), time)),
     ...(mayRepeat ? [field(t('scheduled.repeat'), every)] : []),
     field(t(`scheduled.text.${kind}`), text),
   ];
+  const at = {
+    read: () => `${day.value} ${time.value}`,
+    write: (/** @type {unknown} */ value) => ([day.value, time.value] = String(value).split(' ')),
+  };
+  const offered = at.read();
+  const form = {
+    title: t(`scheduled.new.${kind}`),
+    action: t('scheduled.save'),
+    content,
+    fields: { text: textField(text), every: textField(every), at },
+    // The request replaces the whole item, with the current value of each field that is not edited.
+    current() {
+      const item = app.scheduled.items.find(({ id }) => id === draft.id) ?? draft;
+      const date = item.at !== draft.at && keptTime(item, new Date(app.clock.now()));
+      return { text: item.text ?? '', every: item.every ?? 'never', at: date ? fieldsOf(date).join(' ') : offered };
+    },
+  };
   return new Promise((resolve) => {
     let saving = Promise.resolve(false);
     const submit = async () => {
@@ -84,10 +97,7 @@ export function openSchedule(app, draft) {
       await saved;
     };
     // The user may close the dialog while the request is running.
-    openForm({ title: t(`scheduled.new.${kind}`), action: t('scheduled.save') }, fields, submit).addEventListener(
-      'close',
-      () => resolve(saving),
-    );
+    openLiveForm(app, form, submit).addEventListener('close', () => resolve(saving));
   });
 }
 

@@ -9,13 +9,15 @@ import { h, say } from '../dom.js';
 import { t } from '../words.js';
 import { tellError } from '../view/dialogs.js';
 import { Edits } from './edits.js';
+import { openForm } from './forms.js';
 
 /** @typedef {import('./edits.js').Field} Field */
 /** @typedef {import('./edits.js').Values} Values */
 
-/** @param {HTMLInputElement | HTMLSelectElement} control @returns {Field} */
+/** @param {HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement} control @returns {Field} */
 export function textField(control) {
-  return { read: () => control.value, write: (value) => (control.value = String(value)) };
+  // An assignment would interrupt the typing in a time input, even that of its own value.
+  return { read: () => control.value, write: (value) => control.value === value || (control.value = String(value)) };
 }
 
 /** @param {HTMLInputElement} box @returns {Field} */
@@ -115,4 +117,47 @@ export class LiveForm {
     tellError(this.error, error);
     say(this.done, done);
   }
+}
+
+/** A row with one switch or list, which saves at once. */
+export class Setting extends LiveForm {
+  /**
+   * @param {HTMLInputElement | HTMLSelectElement} control
+   * @param {{title: string, note?: string, field?: Field}} look `field` is for a list from `choiceField`
+   * @param {(value: any) => Promise<unknown>} save resolves to false if the user has canceled
+   */
+  constructor(control, { title, note, field }, save) {
+    const usual = control instanceof HTMLInputElement ? checkField(control) : textField(control);
+    super(control.dataset.testid ?? '', { value: field ?? usual }, ({ value }) => save(value));
+    this.note = h('small', { class: 'muted' }, note ?? '');
+    this.element = h(
+      'div',
+      { class: 'panel setting', ...this.onChange },
+      h('label', { class: 'choice' }, h('span', {}, h('b', {}, title), this.note), control),
+      this.result,
+    );
+  }
+
+  /** Shows the current value. @param {import('./edits.js').Value} value */
+  show(value) {
+    this.draw({ value });
+  }
+}
+
+/**
+ * Like `openForm`, for values that another device can change while the dialog is open.
+ * @param {import('../app.js').App} app
+ * @param {Parameters<typeof openForm>[0] & {content: HTMLElement[], fields: Record<string, Field>, current: () => Values}} form
+ * @param {(changes: Values) => Promise<void>} save is also called without changes
+ */
+export function openLiveForm(app, form, save) {
+  const edits = new Edits(form.fields);
+  const draw = () => edits.update(form.current());
+  draw();
+  const dialog = openForm(form, form.content, () => {
+    const changes = edits.begin();
+    return save(changes).finally(() => edits.end(changes, false));
+  });
+  dialog.addEventListener('close', app.watch(draw));
+  return dialog;
 }

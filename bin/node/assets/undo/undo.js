@@ -6,7 +6,7 @@ import { locale, t } from '../words.js';
 import { kept, within } from '../view/audit.js';
 import { confirm } from '../view/dialogs.js';
 import { button, field, input, openForm } from '../ui/forms.js';
-import { LiveForm, choiceField, numbers } from '../ui/live_form.js';
+import { Setting, choiceField, numbers } from '../ui/live_form.js';
 
 /** @typedef {import('../app.js').App} App */
 /**
@@ -178,31 +178,18 @@ export class UndoSetting {
     this.app = app;
     this.select = h('select', { 'data-testid': 'undo-within' });
     const options = numbers(UNDO_CHOICES_S, (value) => (value === 0 ? t('undo.off') : within(value)));
-    this.form = new LiveForm('undo-within', { seconds: choiceField(this.select, options) }, ({ seconds }) =>
-      save({ undo_within: Number(seconds) }),
-    );
+    const look = { title: t('undo.title'), note: t('undo.title.text'), field: choiceField(this.select, options) };
+    this.form = new Setting(this.select, look, (seconds) => save({ undo_within: Number(seconds) }));
     this.suggestion = h('p', { class: 'notice', 'data-testid': 'undo-suggestion' }, t('undo.suggestion'));
     this.pending = new PendingList(app);
-    const label = h('span', {}, h('b', {}, t('undo.title')), h('small', { class: 'muted' }, t('undo.title.text')));
-    this.element = h(
-      'div',
-      { class: 'stack', hidden: true },
-      h(
-        'div',
-        { class: 'panel setting', ...this.form.onChange },
-        h('label', { class: 'choice' }, label, this.select),
-        this.form.result,
-      ),
-      this.suggestion,
-      this.pending.element,
-    );
+    this.element = h('div', { class: 'stack', hidden: true }, this.form.element, this.suggestion, this.pending.element);
   }
 
   /** @param {number | undefined} seconds absent until every node supports the setting */
   draw(seconds) {
     show(this.element, seconds !== undefined);
     if (seconds === undefined) return;
-    this.form.draw({ seconds: String(seconds) });
+    this.form.show(String(seconds));
     set(this.select, 'disabled', this.app.team.role !== 'owner');
     show(this.suggestion, seconds === 0);
     this.pending.load();

@@ -16,6 +16,7 @@ import { PasswordForm } from '../account/password_form.js';
 import { Profile } from './profile.js';
 import { PushPanel } from '../notifications/push_view.js';
 import { SecurityPanel } from '../sign_in/security.js';
+import { Setting } from '../ui/live_form.js';
 import { SnapshotChoice } from '../offline/snapshot_choice.js';
 import { Tabs } from '../ui/tabs.js';
 import { themeChoice } from '../account/theme.js';
@@ -36,15 +37,16 @@ export class AccountView {
     this.tokens = new TokenPanel(app);
     this.assistant = assistantPanel(app, () => this.tokens.load());
     this.export = new ExportPanel(app);
-    this.offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline', onchange: () => app.kept.set('presence', this.offline.checked ? 'hidden' : '') });
-    this.hiding = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('presence.hide')), h('small', { class: 'muted' }, t('presence.hide.text'))), this.offline);
+    const offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline' });
+    this.hiding = new Setting(offline, { title: t('presence.hide'), note: t('presence.hide.text') }, (is_on) => app.kept.put('presence', is_on ? 'hidden' : ''));
+    this.language = this.languageChoice();
     this.sessions = h('ul', { class: 'cards' });
     this.security = new SecurityPanel(app, () => this.load());
     this.password = new PasswordForm(app, () => this.load());
     this.snapshot = new SnapshotChoice(app);
     const sections = {
-      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice(), themeChoice(), this.snapshot.element],
-      notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications, this.push.element],
+      profile: [this.profile.element, this.email.address, this.hiding.element, this.language.element, themeChoice(), this.snapshot.element],
+      notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications.element, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.assistant, this.tokens.element, this.export.element, this.danger()],
     };
@@ -66,14 +68,9 @@ export class AccountView {
 
   /** Every language under its own name, for whoever ended up in another. */
   languageChoice() {
-    const choose = ({ target }) => this.app.kept.put(PREFERENCE, target.value).catch((error) => ((target.value = language()), this.app.toast(error)));
-    const options = Object.entries(languageNames()).map(([code, name]) => h('option', { value: code, lang: code, selected: code === language() }, name));
-    return h(
-      'label',
-      { class: 'panel choice' },
-      h('span', {}, h('b', {}, t('account.language')), h('small', { class: 'muted' }, t('account.language.text'))),
-      h('select', { 'data-testid': 'language', onchange: choose }, ...options),
-    );
+    const options = Object.entries(languageNames()).map(([code, name]) => h('option', { value: code, lang: code }, name));
+    const look = { title: t('account.language'), note: t('account.language.text') };
+    return new Setting(h('select', { 'data-testid': 'language' }, ...options), look, (code) => this.app.kept.put(PREFERENCE, code));
   }
 
   sessionList() {
@@ -130,8 +127,10 @@ export class AccountView {
     this.export.update();
     this.hold.update();
     this.snapshot.update();
-    show(this.hiding, this.app.has_session);
-    this.offline.checked = this.app.kept.items.get('presence') === 'hidden';
+    show(this.hiding.element, this.app.has_session);
+    this.hiding.show(this.app.kept.items.get('presence') === 'hidden');
+    const chosen = this.app.kept.items.get(PREFERENCE);
+    this.language.show(Object.hasOwn(languageNames(), chosen) ? chosen : language());
     if (this.who.dataset.name !== `${name} ${called}`) {
       this.who.dataset.name = `${name} ${called}`;
       const out = () => this.signOut().catch((error) => this.app.toast(error));
@@ -144,7 +143,7 @@ export class AccountView {
     if (!this.is_shown) {
       this.is_shown = true;
       this.password.clear();
-      this.profile.form.reset();
+      for (const form of [this.profile.form, this.hiding, this.language, this.snapshot.setting, this.controls.level, this.controls.sound, this.calling.form, this.email.notifications]) form.reset();
       this.load();
     }
     this.security.update();

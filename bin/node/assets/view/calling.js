@@ -1,22 +1,26 @@
 // When this browser calls somebody, and when not: hours of rest are the same on every device.
 
 import { h, say, show } from '../dom.js';
+import { checkHours } from '../notifications/notification_controls.js';
 import { needsHomeScreen } from '../notifications/push.js';
 import { t } from '../words.js';
 import { field } from '../ui/forms.js';
+import { LiveForm, textField } from '../ui/live_form.js';
 
 export class Calling {
   /** @param {import('../app.js').App} app @param {HTMLElement} days the row for the hours of single days */
   constructor(app, days) {
     this.app = app;
-    const time = (id) => h('input', { type: 'time', 'data-testid': id, onchange: () => this.save() });
-    this.from = time('quiet-from');
-    this.to = time('quiet-to');
+    const [from, to] = ['quiet-from', 'quiet-to'].map((id) => h('input', { type: 'time', 'data-testid': id }));
+    const write = (hours) => [from, to].forEach((end, at) => textField(end).write(hours.split('-')[at] ?? ''));
+    const read = () => (from.value || to.value ? `${from.value}-${to.value}` : '');
+    this.form = new LiveForm('quiet', { hours: { read, write } }, async ({ hours }) => (checkHours(hours), app.kept.put('quiet', hours)));
+    // Half a range is not saved yet. A refused one stays, so that one end can be corrected.
+    const onchange = () => (from.value === '') === (to.value === '') && this.form.submit(false);
     this.state = h('p', { class: 'muted' });
     this.ask = h('button', { type: 'button', 'data-testid': 'calling-on', onclick: () => app.notices.ask() }, t('calling.on'));
-    this.error = h('small', { class: 'error', role: 'alert', 'data-testid': 'quiet-error' });
-    const hours = h('div', { class: 'two' }, field(t('calling.from'), this.from), field(t('calling.to'), this.to));
-    this.quiet = h('div', { class: 'panel notification-controls' }, h('h2', {}, t('calling.quiet')), h('p', { class: 'muted' }, t('calling.quiet.text')), hours, this.error, days);
+    const hours = h('div', { class: 'two', onchange }, field(t('calling.from'), from), field(t('calling.to'), to));
+    this.quiet = h('div', { class: 'panel notification-controls' }, h('h2', {}, t('calling.quiet')), h('p', { class: 'muted' }, t('calling.quiet.text')), hours, this.form.result, days);
     this.element = h('div', { class: 'panel' }, h('h2', {}, t('calling.title')), this.state, this.ask);
   }
 
@@ -28,15 +32,6 @@ export class Calling {
     show(this.state, !needsHomeScreen());
     show(this.ask, state === 'default');
     show(this.quiet, kept.is_there);
-    if (this.quiet.contains(document.activeElement) || this.error.textContent) return;
-    [this.from.value, this.to.value] = kept.quietHours ?? ['', ''];
-  }
-
-  /** Both or none. */
-  save() {
-    const [from, to] = [this.from.value, this.to.value];
-    const is_empty_range = from !== '' && from === to;
-    say(this.error, is_empty_range ? t('error.quiet_hours_empty') : '');
-    if (!is_empty_range && (from === '') === (to === '')) this.app.kept.set('quiet', from && `${from}-${to}`);
+    this.form.draw({ hours: kept.quietHours?.join('-') ?? '' });
   }
 }

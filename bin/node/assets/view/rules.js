@@ -10,10 +10,12 @@ import { LinkSettings } from '../admin/link_settings.js';
 import { Policies } from '../admin/policies.js';
 import { Room } from './room.js';
 import { TEAM_NAME_MAX } from '../admin/setup.js';
-import { LiveForm, choiceField, numbers, textField } from '../ui/live_form.js';
+import { LiveForm, Setting, choiceField, numbers, textField } from '../ui/live_form.js';
 import { PendingNote, UndoSetting } from '../undo/undo.js';
 
 const WAYS = ['invite', 'open', 'closed'];
+/** Most settings have no event, so they are polled while they are on the screen. */
+const POLL_MS = 5_000;
 const ERASING_S = [3_600, 86_400, 7 * 86_400, 30 * 86_400];
 
 export class Rules {
@@ -31,15 +33,13 @@ export class Rules {
     const forms = (this.forms = {
       name: new LiveForm('team-name', { name: textField(this.name) }, ({ name }) => this.put({ name: name.trim() })),
       joining: new LiveForm('registration', { registration }, (change) => this.put(change)),
-      erasing: new LiveForm('erase-within', { seconds: choiceField(this.erasing, numbers(ERASING_S, within)) }, ({ seconds }) => this.put({ erase_within: Number(seconds) })),
-      keeping: new LiveForm('retention', { retention: choiceField(this.keeping, times) }, async (change) => (await isMeant(app, change.retention)) && this.put(change)),
+      erasing: new Setting(this.erasing, { title: t('rules.erasing'), field: choiceField(this.erasing, numbers(ERASING_S, within)) }, (seconds) => this.put({ erase_within: Number(seconds) })),
+      keeping: new Setting(this.keeping, { title: t('rules.keeping'), field: choiceField(this.keeping, times) }, async (retention) => (await isMeant(app, retention)) && this.put({ retention })),
     });
     this.naming = h('form', { class: 'panel', ...forms.name.onSubmit }, h('label', { for: 'team-name' }, h('b', {}, t('setup.name'))), h('div', { class: 'inline-form' }, this.name, save), forms.name.result);
     this.joining = h('fieldset', { class: 'panel ways', ...forms.joining.onChange }, h('legend', {}, t('account.joining')), ...ways.map(wayLine), forms.joining.result);
     this.shorter = new PendingNote(app, 'retention');
-    const setting = (form, title, note, select, ...more) => h('div', { class: 'panel setting', ...form.onChange }, h('label', { class: 'choice' }, h('span', {}, h('b', {}, t(title)), note), select), form.result, ...more);
-    this.erasing_note = h('small', { class: 'muted' });
-    this.keeping_note = h('small', { class: 'muted' });
+    forms.keeping.element.append(this.shorter.element);
     this.usage = h('ul', { class: 'usage', 'data-testid': 'usage' });
     this.notice = h('p', { class: 'notice', 'data-testid': 'rules-notice' });
     this.undo = new UndoSetting(app, (settings) => this.put(settings));
@@ -58,8 +58,8 @@ export class Rules {
       this.policies.element,
       this.links.element,
       this.hold.element,
-      setting(forms.erasing, 'rules.erasing', this.erasing_note, this.erasing),
-      setting(forms.keeping, 'rules.keeping', this.keeping_note, this.keeping, this.shorter.element),
+      forms.erasing.element,
+      forms.keeping.element,
       this.undo.element,
       this.room.element,
       h('div', { class: 'panel choice' }, h('b', {}, t('rules.usage')), this.usage),
@@ -86,8 +86,8 @@ export class Rules {
     this.hold.update();
     this.room.hold.update();
     this.undo.pending.draw(this.app.pending.items);
-    say(this.erasing_note, t(this.app.team.legal_hold ? 'hold.erasing' : 'rules.erasing.text'));
-    say(this.keeping_note, t(this.app.team.legal_hold ? 'hold.retention' : 'rules.keeping.text'));
+    say(this.forms.erasing.note, t(this.app.team.legal_hold ? 'hold.erasing' : 'rules.erasing.text'));
+    say(this.forms.keeping.note, t(this.app.team.legal_hold ? 'hold.retention' : 'rules.keeping.text'));
   }
 
   load() {
@@ -121,6 +121,8 @@ export class Rules {
     } catch (error) {
       tellError(this.error, error);
     }
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => document.hidden || ((this.version = -1), this.app.tell()), POLL_MS);
   }
 
   draw({ name, registration, erase_within, retention, undo_within, notice, ...policies }) {
@@ -129,8 +131,8 @@ export class Rules {
     this.links.draw(policies);
     this.forms.name.draw({ name: name || this.app.team.name });
     this.forms.joining.draw({ registration });
-    this.forms.erasing.draw({ seconds: String(erase_within) });
-    this.forms.keeping.draw({ retention: String(retention ?? 'forever') });
+    this.forms.erasing.show(String(erase_within));
+    this.forms.keeping.show(String(retention ?? 'forever'));
     for (const one of [this.erasing, this.keeping]) set(one, 'disabled', this.app.team.role !== 'owner');
     say(this.notice, notice ? t('rules.notice') : '');
     show(this.notice, Boolean(notice));
