@@ -7,6 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use advice::{Action, On, When};
 use chat::limits::LEVEL_19;
 use clap::Args;
 use election::{NodeId, StoreId};
@@ -183,8 +184,16 @@ pub(super) async fn receive(
     let store = StoreId(random_u128());
     loop {
         let connection = match accept(&endpoint, token, call_timeout).await {
-            Err(NodeError::NotReady(silence)) if host.node()?.is_some() => {
-                return Err(NodeError::NotReady(host.if_moved().after(silence)));
+            Err(NodeError::NotReady(silence)) => {
+                let port = token.address.port;
+                let how =
+                    format!("check that UDP port {port} is open, and repeat `invite` and `join`");
+                let repair = Action::RepairNetwork(how).on(On::Here);
+                let advice = match host.node()? {
+                    Some(_) => host.if_moved().or(When::Otherwise, repair),
+                    None => repair,
+                };
+                return Err(NodeError::NotReady(advice.after(silence)));
             }
             accepted => accepted?,
         };

@@ -316,6 +316,7 @@ fn a_token_that_is_used_or_foreign_connects_nobody() {
     let expected =
         format!("its `invite` has ended, or UDP port {} is blocked", pair.token.address.port);
     assert!(uncalled.to_string().contains(&expected) && uncalled.exit_code() == 3, "{uncalled}");
+    assert!(uncalled.to_string().contains(". Repair the network of this node: "), "{uncalled}");
 
     let foreign = Token::generate(pair.token.address.clone(), pair.token.authority);
     let dial = async || {
