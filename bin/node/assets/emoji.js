@@ -1,12 +1,8 @@
 // The Unicode emoji, with their shortcodes, keywords and skin tones. The data is large, so it is loaded on first use.
 
-import { Nodes } from './nodes.js';
-import { roundTrip } from './connection/round_trip.js';
+import { downloadAsset } from './connection/assets.js';
 import { language } from './words.js';
 
-const DATA_PATH = '/assets/data/emoji.json';
-/** How long one node may take to start its response, and to finish it. */
-const RESPONSE_MS = 2_000;
 const DOWNLOAD_MS = 60_000;
 const TONE_KEY = 'holdfast-skin-tone';
 /** Shorter texts match the keywords of too many emoji to be useful while typing a message. */
@@ -38,28 +34,11 @@ let chosenTone = null;
 
 /** Loads the data once. It also resolves if no node responds; `EMOJI` then stays empty, and the next call retries. */
 export function loadEmoji() {
-  loading ??= download().then((data) => {
-    if (data) setEmojiData(data, canDraw());
+  loading ??= downloadAsset('data/emoji.json', DOWNLOAD_MS).then((asset) => {
+    if (asset) setEmojiData(asset.json, canDraw());
     else loading = null;
   });
   return loading;
-}
-
-/** Tries the node that served the web client first, then the others. */
-async function download() {
-  const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
-  for (const node of new Nodes(location.origin, urls.split(' ')).urls) {
-    const unresponsive = new AbortController();
-    const timer = setTimeout(() => unresponsive.abort(), roundTrip.extend(RESPONSE_MS));
-    try {
-      const response = await fetch(node + DATA_PATH, { signal: AbortSignal.any([unresponsive.signal, AbortSignal.timeout(DOWNLOAD_MS)]) });
-      clearTimeout(timer);
-      if (response.ok) return await response.json();
-    } catch {
-      // The next node has the same file.
-    }
-  }
-  return null;
 }
 
 /**

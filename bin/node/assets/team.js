@@ -70,7 +70,12 @@ export class Team {
 
   /** May one change this channel, its members and what others wrote there? */
   mayRun(channel) {
-    return this.app.has_session && Boolean(channel) && (channel.runs === true || (!channel.private && isAdmin(this.role)));
+    return this.app.has_session && this.moderates(channel);
+  }
+
+  /** Like `mayRun`, but also while a snapshot is shown. */
+  moderates(channel) {
+    return Boolean(channel) && (channel.runs === true || (!channel.private && isAdmin(this.role)));
   }
 
   /** Learns of all channels, and how everybody is called: once for a session. */

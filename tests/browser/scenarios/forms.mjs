@@ -152,8 +152,10 @@ async function dialogs({ ann, api }) {
   await api.must("PUT", "/v1/me/keywords", { keywords: ["cake", "tea"] });
   await shows("keywords", "cake, tea");
   await field("keywords").fill("cake, tea, pie");
+  await api.must("PUT", "/v1/me/keywords", { keywords: ["tea", "jam"] });
+  await says(ann, "keywords-state", "tea, jam");
   await save();
-  assert.equal((await preferences()).keywords, "cake,tea,pie");
+  assert.equal((await preferences()).keywords, "tea,pie,jam");
 
   await api.must("PUT", "/v1/me/preferences/section:a", { value: "1 Projects" });
   await ann.page.getByText("Projects", { exact: true }).hover();
@@ -186,11 +188,10 @@ async function dialogs({ ann, api }) {
   await ann.at("group-edit").click();
   await shows("users", "ben");
   await field("bot").fill("pager");
+  await field("users").fill("");
   await api.must("PATCH", "/v1/usergroups/oncall", { users: ["ann", "ben"] });
   await save();
-  assert.partialDeepStrictEqual((await api.must("GET", "/v1/usergroups")).items, [
-    { users: ["ann", "ben"], bot: "pager" },
-  ]);
+  assert.partialDeepStrictEqual((await api.must("GET", "/v1/usergroups")).items, [{ users: ["ann"], bot: "pager" }]);
 }
 
 async function settings({ ann, api }) {

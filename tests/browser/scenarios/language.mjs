@@ -39,4 +39,13 @@ export async function play(stage) {
   await ann.page.route(/assets\/lang/, (route) => route.abort());
   await ann.page.reload();
   await ann.at("sign-out").getByText("Abmelden").waitFor();
+
+  // It retries a catalog that no node has sent, and gets it from another one.
+  stage.nodesMayDie();
+  const failed = ann.page.waitForEvent("requestfailed", (request) => request.url().endsWith("/es.json"));
+  await ann.at("language").selectOption("es");
+  await failed;
+  await ann.page.unrouteAll();
+  await ann.page.route(`${ann.url}/assets/lang/*`, (route) => route.abort());
+  await ann.page.locator("html[lang=es]").waitFor();
 }

@@ -16,6 +16,8 @@ export async function play(stage) {
     await ben.must("POST", "/v1/channels", { name });
     await api.must("POST", `/v1/channels/${name}/join`);
   }
+  await ben.must("PUT", "/v1/channels/plans/runners/ann");
+  await ben.must("PATCH", "/v1/channels/plans", { posting: "moderators" });
   await ben.must("PATCH", "/v1/admin/settings", { undo_within: 0 });
   await ben.must("PATCH", "/v1/channels/brief", { retention: 3_600 });
   await times(60, (number) => ben.send("#general", `line ${number}`));

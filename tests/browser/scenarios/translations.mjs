@@ -15,6 +15,7 @@ const SCREENS = [
   ["threads", "#/threads", "feed-item"],
   ["activity", "#/activity", "activity-view"],
   ["channels", "#/channels", "channel-row"],
+  ["reminder", "#/scheduled", "form-dialog", "new-reminder"],
   ["account", "#/account/profile", "profile-save"],
   ["notifications", "#/account/notifications", "sign-out"],
   ["team", "#/team", "person", "team-people"],
@@ -85,6 +86,7 @@ async function visit(person, screens, check) {
     if (control) await person.at(control).click();
     await person.at(shown).filter({ visible: true }).first().waitFor();
     await check(name);
+    if (shown === "form-dialog") await person.page.keyboard.press("Escape");
   }
 }
 
@@ -105,6 +107,9 @@ function readScreen() {
       const clips = getComputedStyle(box).overflowX !== "visible" || box.matches("button");
       if (clips && right > box.getBoundingClientRect().right + 1) cut.push(data);
     }
+  }
+  for (const list of document.querySelectorAll("select")) {
+    if (list.getBoundingClientRect().right > list.parentElement.getBoundingClientRect().right + 1) cut.push(list.name);
   }
   return { words, cut: [...new Set(cut)] };
 }

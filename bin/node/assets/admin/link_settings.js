@@ -14,11 +14,14 @@ export class LinkSettings {
     this.previews = new Setting(this.scope, { title: t('previews.title'), note: t('previews.text') }, (scope) =>
       save({ link_previews: scope }),
     );
+    const help = t('call.url.text', { example: 'https://meet.example.org/{room}' });
     this.url = input('call_url', {
       id: 'call-url',
       type: 'url',
       required: false,
       pattern: '.*\\{room\\}.*',
+      // Browsers show it when the pattern does not match.
+      title: help,
       'data-testid': 'call-url',
     });
     this.calls = new LiveForm('call-url', { url: textField(this.url) }, ({ url }) =>
@@ -35,7 +38,7 @@ export class LinkSettings {
           'label',
           { for: 'call-url', class: 'card-text' },
           h('b', {}, t('call.url')),
-          h('small', { class: 'muted' }, t('call.url.text', { example: 'https://meet.example.org/{room}' })),
+          h('small', { class: 'muted' }, help),
         ),
         h(
           'div',

@@ -3,6 +3,7 @@
 // The account's preference decides. Before it is known, the page uses the language that it had last, or the browser's.
 // That catalog is stored in the browser, so that the page starts at once, and without a network.
 
+import { downloadAsset } from '../connection/assets.js';
 import { pageBuild } from '../offline/record.js';
 import { fits, language, speak } from '../words.js';
 
@@ -14,6 +15,7 @@ const LAST_CODE = 'holdfast-language';
 const STORED_CATALOG = 'holdfast-catalog';
 /** After this time, the page starts in English. */
 const LOAD_TIMEOUT_MS = 5_000;
+const RETRY_MS = 5_000;
 
 /** Each language's name in that language, by its code. @returns {Record<string, string>} */
 export function languageNames() {
@@ -52,15 +54,10 @@ function write(key, value) {
 
 /** @param {string} code @returns {Promise<Catalog | null>} */
 async function download(code) {
-  try {
-    const response = await fetch(`/assets/lang/${code}.json`, { signal: AbortSignal.timeout(LOAD_TIMEOUT_MS) });
-    if (!response.ok) return null;
-    const catalog = { code, build: response.headers.get('holdfast-page') ?? '', texts: await response.json() };
-    write(STORED_CATALOG, JSON.stringify(catalog));
-    return catalog;
-  } catch {
-    return null;
-  }
+  const asset = await downloadAsset(`lang/${code}.json`, LOAD_TIMEOUT_MS);
+  const catalog = asset && { code, build: asset.build, texts: asset.json };
+  if (catalog) write(STORED_CATALOG, JSON.stringify(catalog));
+  return catalog;
 }
 
 /** Returns a language's texts, or null if they are neither stored nor within reach. @param {string} code */
@@ -100,6 +97,7 @@ export function followLanguage(app) {
     const code = bestOf([wanted], Object.keys(languageNames()));
     write(LAST_CODE, code);
     const texts = code !== language() && (await textsOf(code));
+    if (texts === null) setTimeout(() => seen === current && ((seen = {}), app.tell()), RETRY_MS);
     if (!texts || seen !== current) return;
     speak(code, texts, navigator.languages);
     app.onLanguage();

@@ -8,7 +8,7 @@ import { isSoundOn, playTone, setSound } from './sound.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
 import { button, field, input, select } from '../ui/forms.js';
-import { Setting, openLiveForm, textField } from '../ui/live_form.js';
+import { Setting, listField, openLiveForm } from '../ui/live_form.js';
 import { menu } from '../view/popover.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -162,20 +162,17 @@ function keywordsOf(app) {
 /** @param {App} app */
 function openKeywords(app) {
   const list = h('textarea', { name: 'keywords', rows: '3', dir: 'auto' });
+  // Arabic, Chinese and Japanese have their own commas.
+  const keywords = listField(list, /[\n,\u060c\u3001\uff0c]/);
   const form = {
     title: t('controls.keywords'),
     action: t('channel.save'),
     content: [field(t('controls.keywords.label'), list, t('controls.keywords.note'))],
-    fields: { typed: textField(list) },
-    current: () => ({ typed: keywordsOf(app) }),
+    fields: { keywords },
+    current: () => ({ keywords: keywordsOf(app) }),
   };
-  openLiveForm(app, form, async ({ typed }) => {
-    if (typeof typed !== 'string') return;
-    // Arabic, Chinese and Japanese have their own commas.
-    const keywords = typed
-      .split(/[\n,\u060c\u3001\uff0c]/)
-      .map((word) => word.trim())
-      .filter(Boolean);
-    await app.api.call('PUT', '/v1/me/keywords', { keywords });
+  openLiveForm(app, form, async (changes) => {
+    if ('keywords' in changes)
+      await app.api.call('PUT', '/v1/me/keywords', { keywords: keywords.mergeWith(keywordsOf(app)) });
   });
 }

@@ -4,7 +4,7 @@ import { h } from '../dom.js';
 import { t } from '../words.js';
 import { confirm } from '../view/dialogs.js';
 import { button, field, input, showRows } from '../ui/forms.js';
-import { openLiveForm, textField } from '../ui/live_form.js';
+import { listField, openLiveForm, textField } from '../ui/live_form.js';
 
 const NAMED_MEMBERS_MAX = 8;
 
@@ -59,6 +59,7 @@ export class UserGroupsPanel {
     const newName = input('name', { maxlength: '33', placeholder: 'oncall' });
     const members = h('textarea', { name: 'users', rows: '3', autocapitalize: 'none', spellcheck: 'false' });
     const bot = input('bot', { required: false });
+    const users = listField(members, /[\s,]+/);
     const form = {
       title: name ? `@${name}` : t('groups.create'),
       action: t('channel.save'),
@@ -67,15 +68,16 @@ export class UserGroupsPanel {
         field(t('talk.members'), members, t('groups.members.note')),
         field(t('groups.bot'), bot, t('groups.bot.note')),
       ],
-      fields: { users: textField(members), bot: textField(bot) },
+      fields: { users, bot: textField(bot) },
       current() {
         const group = app.userGroups.items.find((it) => it.name === name);
         return { users: group?.users.join(', ') ?? '', bot: group?.bot ?? '' };
       },
     };
     openLiveForm(app, form, async (changes) => {
+      if (name) await app.userGroups.load();
       const change = {
-        ...((!name || 'users' in changes) && { users: members.value.split(/[\s,]+/).filter(Boolean) }),
+        ...((!name || 'users' in changes) && { users: users.mergeWith(form.current().users) }),
         ...('bot' in changes && { bot: bot.value.trim() }),
       };
       if (!name) await app.api.post('/v1/usergroups', { name: newName.value.trim(), ...change });

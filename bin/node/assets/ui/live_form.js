@@ -26,6 +26,31 @@ export function checkField(box) {
 }
 
 /**
+ * A list that is typed as text, and saved as a whole.
+ * @param {HTMLTextAreaElement} area
+ * @param {RegExp} separator
+ */
+export function listField(area, separator) {
+  const split = (/** @type {unknown} */ text) =>
+    String(text)
+      .split(separator)
+      .map((item) => item.trim())
+      .filter(Boolean);
+  /** The items that the user began to edit. @type {string[]} */
+  let shown = [];
+  return {
+    read: () => area.value,
+    write: (/** @type {unknown} */ text) => (shown = split((area.value = String(text)))),
+    /** Returns the typed items, with what another device has added or removed since. @param {string} current */
+    mergeWith(current) {
+      const [typed, now] = [split(area.value), split(current)];
+      const kept = typed.filter((item) => now.includes(item) || !shown.includes(item));
+      return [...kept, ...now.filter((item) => !shown.includes(item) && !typed.includes(item))];
+    },
+  };
+}
+
+/**
  * A list whose options depend on its value, because another client can set one that the page does not offer.
  * @param {HTMLSelectElement} select
  * @param {(value: string) => string[][]} options returns pairs of value and label

@@ -89,6 +89,6 @@ export function rights(app, label) {
   const is_open = store.conversation(label).is_member && !channel?.archived;
   const follows = (message) => app.followed.get(label, message.thread ?? message.seq) !== undefined;
   const may_write = is_open && !app.gone.has(label);
-  const may_start = channel?.posting !== 'moderators' || team.mayRun(channel);
+  const may_start = channel?.posting !== 'moderators' || team.moderates(channel);
   return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: app.has_session, may_act: is_open && app.has_session, follows, saved: talk.saved };
 }
