@@ -328,7 +328,7 @@ export class Api {
 
 /** Does it go by, so that one asks again? */
 export function isPassing({ status }) {
-  return [0, 429, 502, 503, 504].includes(status);
+  return [0, 408, 429, 502, 503, 504].includes(status);
 }
 
 function left() {

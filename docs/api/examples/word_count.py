@@ -27,7 +27,7 @@ def reply(node: str, message: dict[str, Any]) -> None:
     try:
         urlopen(Request(f"{node}/v1/messages", body.encode(), headers), timeout=10).close()
     except HTTPError as error:
-        if error.code in (401, 429) or error.code >= 500:
+        if error.code in (401, 408, 429) or error.code >= 500:
             raise
         # Final, such as request_id_conflict (answered before an edit) or request_id_expired.
         print(f"message {message['id']}: {error.read().decode()}", file=sys.stderr)

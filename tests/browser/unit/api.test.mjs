@@ -72,6 +72,11 @@ test("only a refusal says that there is no session to go on with", async () => {
   }
 });
 
+test("a request whose body came late is sent again", async () => {
+  const answers = [refused(408, "body_late"), [200, { id: "7" }]];
+  assert.equal((await page(() => answers.shift()).api.post("/v1/messages", { text: "hi" })).id, "7");
+});
+
 test("an answer reaches nobody who came after", async () => {
   let answer;
   const { api } = page(() => new Promise((done) => (answer = done)));

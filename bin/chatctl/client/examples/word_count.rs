@@ -33,7 +33,7 @@ pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
                 let status = if let Refused { status, .. } = error { status } else { 503 };
                 match status {
                     401 => return Err(error.into()),
-                    429 | 500.. => tokio::time::sleep(Duration::from_secs(1)).await,
+                    408 | 429 | 500.. => tokio::time::sleep(Duration::from_secs(1)).await,
                     // Final, such as `request_id_conflict` (answered before an edit) or `request_id_expired`.
                     _ => break,
                 }

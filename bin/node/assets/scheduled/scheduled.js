@@ -1,5 +1,6 @@
 // The user's scheduled messages and reminders. One that is no longer pending is an alert, which Activity shows.
 
+import { isPassing } from '../api.js';
 import { followedByEvents } from '../connection/known_index.js';
 import { fullTime, zoneName } from '../time/local_time.js';
 import { withNotes } from '../notifications/not_notified.js';
@@ -96,7 +97,7 @@ export class Scheduled {
     const response = await app.api
       .call(id ? 'PUT' : 'POST', id ? `/v1/scheduled/${id}` : '/v1/scheduled', body, { key: request.key })
       .catch((error) => {
-        if (error.status >= 400 && error.status < 429) request.json = '';
+        if (error.status >= 400 && error.status < 500 && !isPassing(error)) request.json = '';
         throw error;
       });
     request.json = '';

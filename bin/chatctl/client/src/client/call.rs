@@ -437,7 +437,9 @@ pub(crate) fn classify(
 ) -> AttemptOutcome {
     let failure = failure(status, body);
     match status {
-        StatusCode::SERVICE_UNAVAILABLE => AttemptOutcome::try_next(failure.message, false),
+        StatusCode::REQUEST_TIMEOUT | StatusCode::SERVICE_UNAVAILABLE => {
+            AttemptOutcome::try_next(failure.message, false)
+        }
         // The node works, but an outside service failed. Another node would get the same response.
         StatusCode::BAD_GATEWAY
             if matches!(failure.code.as_str(), "push_failed" | "sso_unavailable") =>

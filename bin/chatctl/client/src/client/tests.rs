@@ -201,10 +201,10 @@ async fn no_quorum_means_nothing_was_done() {
 }
 
 #[tokio::test]
-async fn an_outage_is_retried_with_the_same_key() {
-    for code in ["no_leader", "unavailable"] {
+async fn an_outage_or_a_late_body_is_retried_with_the_same_key() {
+    for (status, code) in [(503, "no_leader"), (503, "unavailable"), (408, "body_late")] {
         let node = Node::start(move |count, _| match count {
-            1 | 2 => Reply::Respond(503, error_body(code)),
+            1 | 2 => Reply::Respond(status, error_body(code)),
             _ => Reply::Respond(200, message(7)),
         })
         .await;
