@@ -217,10 +217,8 @@ impl fmt::Display for Step {
             Action::Start => {
                 let it = if self.on.is_one() { "it" } else { "one" };
                 // The status names the fewest nodes that bring chat back, which may be one of these.
-                let node = match &self.on {
-                    On::Nodes(ids) if ids.len() > 1 => format!("as many of {node} as you can"),
-                    _ => node,
-                };
+                let is_list = matches!(&self.on, On::Nodes(ids) if ids.len() > 1);
+                let node = if is_list { format!("as many of {node} as you can") } else { node };
                 write!(f, "start {node}, and if {it} stops again, read the last error in its log")
             }
             Action::Stop => write!(f, "stop {node}"),
