@@ -5,7 +5,7 @@ use election::{Micros, NodeId};
 
 use super::{
     Fault,
-    clock::wall_max_us,
+    clock::{WALL_EPOCH_US, wall_max_us},
     event_loop::{Event, World},
     invariants::{Checked, Violation, violated},
     rng::Rng,
@@ -48,8 +48,11 @@ impl World {
         let node = &self.nodes[&id];
         let (host_us, stored) = (node.clocks.wall_us(at), &node.watermarks);
         if stored.clock_ahead_s.unsigned_abs() < TOLERANCE_S {
+            // The slower of two clocks can become the cluster's time, so a wrong one may rightly have no offset.
+            let was_followed =
+                (1..WALL_EPOCH_US - TOLERANCE_S * SECOND_US).contains(&stored.last_ran_us);
             self.time_checks.has_undetectable_jump |=
-                is_shrunk && self.duties.is_some() && host_us > wall_max_us(at);
+                is_shrunk && (self.duties.is_some() || was_followed) && host_us > wall_max_us(at);
             return;
         }
         let with_offset_us = host_us.saturating_add_signed(stored.clock_ahead_s * 1_000_000);
