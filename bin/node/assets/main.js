@@ -2,6 +2,7 @@
 
 import { App } from './app.js';
 import { offerFresh } from './fresh.js';
+import { nodesOfPage } from './connection/assets.js';
 import { watchDate } from './time/midnight.js';
 import { pollUnjoinedChannel } from './channels/unjoined.js';
 import { closePanelsOnBack } from './navigation/back.js';
@@ -14,8 +15,7 @@ import { followVisualViewport } from './ui/viewport.js';
 import { t } from './words.js';
 
 applyTheme();
-const told = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
-const app = new App({ own: location.origin, nodes: told.split(' ').filter(Boolean) });
+const app = new App({ own: location.origin, nodes: nodesOfPage() });
 loadLanguage().then(start);
 
 function start() {

@@ -3,30 +3,49 @@
 import { Nodes } from '../nodes.js';
 import { roundTrip } from './round_trip.js';
 
-/** How long one node may take to start its response. */
+/** @typedef {{json: any, build: string}} Asset only the page's own node reveals its build */
+
+/** The next node is asked too if one has not started its response after this time. */
 const RESPONSE_MS = 2_000;
+
+/** The client URLs that the page came with. */
+export function nodesOfPage() {
+  const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
+  return urls.split(' ').filter(Boolean);
+}
+
+/**
+ * Requests the URLs in turn, and returns the first complete response. A slow request stays open, because the network
+ * may be the cause.
+ * @param {string[]} urls
+ * @param {AbortSignal} signal
+ * @returns {Promise<Asset>}
+ */
+function firstOf([url, ...others], signal) {
+  if (!url || signal.aborted) return Promise.reject(new Error('no node has responded'));
+  let askNext = () => {};
+  const fromOthers = new Promise((resolve) => (askNext = () => resolve(null))).then(() => firstOf(others, signal));
+  const timer = setTimeout(askNext, roundTrip.extend(RESPONSE_MS));
+  const own = fetch(url, { signal }).then(async (response) => {
+    clearTimeout(timer);
+    if (!response.ok) throw new Error(response.statusText);
+    return { json: await response.json(), build: response.headers.get('holdfast-page') ?? '' };
+  });
+  own.catch(askNext);
+  return Promise.any([own, fromOthers]);
+}
 
 /**
  * Tries the node that served the page first, then the others. Returns null if none responds.
  * @param {string} name its path below `/assets/`
  * @param {number} timeoutMs for all attempts together
- * @returns {Promise<{json: any, build: string} | null>} only the page's own node reveals its build
  */
 export async function downloadAsset(name, timeoutMs) {
-  const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
-  const deadline = AbortSignal.timeout(timeoutMs);
-  for (const node of new Nodes(location.origin, urls.split(' ')).urls) {
-    const unresponsive = new AbortController();
-    const timer = setTimeout(() => unresponsive.abort(), roundTrip.extend(RESPONSE_MS));
-    try {
-      const response = await fetch(`${node}/assets/${name}`, {
-        signal: AbortSignal.any([unresponsive.signal, deadline]),
-      });
-      clearTimeout(timer);
-      if (response.ok) return { json: await response.json(), build: response.headers.get('holdfast-page') ?? '' };
-    } catch {
-      // The next node has the same file.
-    }
-  }
-  return null;
+  const urls = new Nodes(location.origin, nodesOfPage()).urls.map((node) => `${node}/assets/${name}`);
+  const requests = new AbortController();
+  const timer = setTimeout(() => requests.abort(), roundTrip.extend(timeoutMs));
+  const asset = await firstOf(urls, requests.signal).catch(() => null);
+  clearTimeout(timer);
+  requests.abort();
+  return asset;
 }
