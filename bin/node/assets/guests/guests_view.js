@@ -2,7 +2,8 @@
 
 import { h, icon, say, show } from '../dom.js';
 import { t } from '../words.js';
-import { field, input, openForm } from '../ui/forms.js';
+import { field, input } from '../ui/forms.js';
+import { openLiveForm, textField } from '../ui/live_form.js';
 
 /** @typedef {import('../app.js').App} App */
 
@@ -65,15 +66,17 @@ export function endField({ clock }, until) {
  */
 export function openGuestEnd(app, { name, until }, onChange, unsuspends = false) {
   const content = endField(app, until);
-  const shown = content.querySelector('input')?.value;
-  openForm(
-    { title: t('guest.end.title', { name }), action: t(unsuspends ? 'team.readmit' : 'channel.save') },
-    [content],
-    async ({ day }) => {
-      // An unedited day must not undo the change of another admin.
-      if (day === shown && !unsuspends) return;
-      await app.team.change(name, { until: endOf(day) ?? 'never', ...(unsuspends && { suspended: false }) });
-      onChange();
-    },
-  );
+  const day = /** @type {HTMLInputElement} */ (content.querySelector('input'));
+  const form = {
+    title: t('guest.end.title', { name }),
+    action: t(unsuspends ? 'team.readmit' : 'channel.save'),
+    content: [content],
+    fields: { day: textField(day) },
+    current: () => ({ day: day.defaultValue }),
+  };
+  openLiveForm(app, form, async (changes) => {
+    if (!('day' in changes) && !unsuspends) return;
+    await app.team.change(name, { until: endOf(day.value) ?? 'never', ...(unsuspends && { suspended: false }) });
+    onChange();
+  });
 }

@@ -75,7 +75,7 @@ export class UserGroupsPanel {
       },
     };
     openLiveForm(app, form, async (changes) => {
-      if (name) await app.userGroups.load();
+      if (name && 'users' in changes) await app.userGroups.load();
       const change = {
         ...((!name || 'users' in changes) && { users: users.mergeWith(form.current().users) }),
         ...('bot' in changes && { bot: bot.value.trim() }),

@@ -39,6 +39,7 @@ export class AccountView {
     this.export = new ExportPanel(app);
     const offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline' });
     this.hiding = new Setting(offline, { title: t('presence.hide'), note: t('presence.hide.text') }, (is_on) => app.kept.put('presence', is_on ? 'hidden' : ''));
+    this.languages = languageNames();
     this.language = this.languageChoice();
     this.sessions = h('ul', { class: 'cards' });
     this.security = new SecurityPanel(app, () => this.load());
@@ -68,7 +69,7 @@ export class AccountView {
 
   /** Every language under its own name, for whoever ended up in another. */
   languageChoice() {
-    const options = Object.entries(languageNames()).map(([code, name]) => h('option', { value: code, lang: code }, name));
+    const options = Object.entries(this.languages).map(([code, name]) => h('option', { value: code, lang: code }, name));
     const look = { title: t('account.language'), note: t('account.language.text') };
     return new Setting(h('select', { 'data-testid': 'language' }, ...options), look, (code) => this.app.kept.put(PREFERENCE, code));
   }
@@ -130,7 +131,7 @@ export class AccountView {
     show(this.hiding.element, this.app.has_session);
     this.hiding.show(this.app.kept.items.get('presence') === 'hidden');
     const chosen = this.app.kept.items.get(PREFERENCE);
-    this.language.show(Object.hasOwn(languageNames(), chosen) ? chosen : language());
+    this.language.show(Object.hasOwn(this.languages, chosen) ? chosen : language());
     if (this.who.dataset.name !== `${name} ${called}`) {
       this.who.dataset.name = `${name} ${called}`;
       const out = () => this.signOut().catch((error) => this.app.toast(error));
