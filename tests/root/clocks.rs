@@ -1,24 +1,30 @@
-//! Wrong clocks: a brief jump, or a whole cluster that first starts at the wrong time.
+//! Wrong clocks: a brief jump, a jump during a restart, or a whole cluster that first starts at the wrong time.
 //!
 //! `libfaketime` controls the nodes' wall clocks. Their monotonic clocks are real.
 
 use std::time::Duration;
 
 use holdfast_client::{Client, ClientError, ClusterStatus, Message, Outgoing};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use tests::{
     cluster::{Cluster, eventually},
     operator_cli::{chatctl_of, stdout_of},
-    workload::{general, set_up_channel},
+    workload::{general, set_up_channel, to_general},
 };
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use crate::PROGRAMS;
+use crate::{
+    PROGRAMS,
+    clock_team::{Team, has_gap, nodes},
+};
 
 const TWO_DAYS_S: i64 = 2 * 86_400;
 /// Requests from correct clocks are accepted again within this time.
 const ACCEPTED_WITHIN: Duration = Duration::from_secs(60);
+
+/// Within this time, a node learns the cluster's time, and a leader posts what is due.
+const NOTICED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Seconds by which a message's timestamp is ahead of this host's clock.
 fn ahead_s(message: &Message) -> i64 {
@@ -55,6 +61,25 @@ async fn a_three_second_clock_jump_has_no_effect() {
     assert!(ahead_s(&message).abs() < 60, "{message:?}");
     assert!(!timestamps_frozen(&owner.cluster().await.unwrap()));
     assert!(cluster.log(1).contains("clock jumped"), "{}", cluster.log(1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_clock_that_jumps_during_the_last_voters_restart_posts_nothing_early() {
+    let cluster = nodes(3, "+0");
+    cluster.set_clock(3, "-120");
+    let mut team = Team::start(cluster, "90d", "7d").await;
+    let at = (Timestamp::now() + SignedDuration::from_hours(1)).to_string();
+    team.owner.schedule_message(&to_general("in an hour"), &at, false).await.unwrap();
+    team.cluster.converged(&team.owner).await;
+    sleep(NOTICED_WITHIN).await;
+    team.leave_node_3_alone().await;
+
+    team.restart(3, "+18h").await;
+    let message = send(&team.owner, None).await.unwrap();
+    assert!(ahead_s(&message).abs() < 60, "{message:?}");
+    sleep(NOTICED_WITHIN).await;
+    assert!(!team.has("in an hour").await);
+    assert!(has_gap(&team.owner.cluster().await.unwrap()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -80,7 +80,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(1_000),
         changes: &[(
             RUNTIME,
-            "used: Running::at(source, «used_us»),",
+            "used: Running::at(source, «floor_us»),",
             "host_us.saturating_add_signed(offset_us).max(floor_us)",
         )],
     },

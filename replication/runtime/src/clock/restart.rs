@@ -3,10 +3,10 @@
 //! A node stores the offset of the cluster's median from its host's clock. At the next start it cannot tell whether the
 //! clock was corrected meanwhile, so it has two readings: the clock, and the clock plus the offset. It discards a
 //! reading that precedes its last run. If one remains, and the host's uptime agrees with it, that is the time.
-//! Otherwise it takes an early time, and opens a clock gap.
+//! Otherwise it continues from its last run, and opens a clock gap.
 //!
 //! Invariants during that gap:
-//! - the offset never moves log time forward, because the clock may have been corrected in part;
+//! - neither reading moves log time forward, because the clock may have jumped by any amount;
 //! - the stored offset stays, so a restart confirms nothing.
 
 use election::Micros;
@@ -21,7 +21,7 @@ use super::{
 pub(super) struct RestartGap {
     /// Continues from the last run, so it is not ahead of the true time.
     pub(super) floor: Running,
-    /// The source of log time.
+    /// The source of log time: the floor, or the earlier one of another voter.
     pub(super) used: Running,
     /// The earliest reading that does not precede the last run.
     estimate: Option<Running>,
@@ -104,14 +104,9 @@ impl Clock {
         if by_uptime_us.is_some() && readings_us.len() == 1 {
             return self.inner().set_median(source, floor_us);
         }
-        let is_clock_usable = by_uptime_us.is_none() && readings_us.contains(&host_us);
-        let used_us = readings_us
-            .first()
-            .filter(|_| is_clock_usable)
-            .map_or(floor_us, |us| floor_us.max(*us));
         self.inner().restart_gap = Some(RestartGap {
             floor: Running::at(source, floor_us),
-            used: Running::at(source, used_us),
+            used: Running::at(source, floor_us),
             estimate: readings_us.first().map(|us| Running::at(source, *us)),
             found: source.monotonic(),
             report: ClockGap { from: source.format(last_ran_us), to: source.format(host_us) },

@@ -22,7 +22,7 @@ const IDLE_PERIODS_MAX: u64 = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct TimeChecks {
-    /// A node has started with a wrong clock that had moved further ahead, so that no reading was safe.
+    /// One of the last voters has started with a fast clock, and had no record that it was wrong.
     has_undetectable_jump: bool,
     /// The commit index at the start of the current idle period, that time, and the number of periods so far.
     idle: Option<(u64, Micros, u64)>,
@@ -53,13 +53,7 @@ impl World {
                 (1..WALL_EPOCH_US - TOLERANCE_S * SECOND_US).contains(&stored.last_ran_us);
             self.time_checks.has_undetectable_jump |=
                 is_shrunk && (self.duties.is_some() || was_followed) && host_us > wall_max_us(at);
-            return;
-        }
-        let with_offset_us = host_us.saturating_add_signed(stored.clock_ahead_s * 1_000_000);
-        let safe_us = stored.last_ran_us.saturating_sub(TOLERANCE_S * SECOND_US)..=wall_max_us(at);
-        self.time_checks.has_undetectable_jump |=
-            host_us > wall_max_us(at) && !safe_us.contains(&with_offset_us);
-        if is_shrunk {
+        } else if is_shrunk {
             self.trace.count("one of the last voters restarted with a stored clock offset");
         }
     }

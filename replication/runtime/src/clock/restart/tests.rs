@@ -24,24 +24,23 @@ fn restart(before: i64, down: i64, after: i64, is_reboot: bool) -> Clock {
 }
 
 #[test]
-fn after_a_reboot_log_time_is_not_ahead() {
-    for (before, down, after, stamp) in [
-        (-72, 1, 0, 1),
-        (-72, 1, -72, 0),
-        (-72, 1, -24, 0),
-        (-72, 96, -72, 24),
-        (72, 1, 72, 1),
-        (72, 1, 0, 1),
-        (72, 96, 0, 24),
-        (-9_000, 1, 0, 1),
+fn after_a_reboot_or_a_jump_log_time_continues_from_the_last_run() {
+    for case @ (before, down, after, is_reboot) in [
+        (-72, 1, 0, true),
+        (-72, 1, -72, true),
+        (-72, 1, -24, true),
+        (-72, 96, -72, true),
+        (72, 1, 72, true),
+        (72, 1, 0, true),
+        (72, 96, 0, true),
+        (-9_000, 1, 0, true),
+        (-1, 0, 18, true),
+        (-1, 0, 18, false),
+        (1, 0, 18, false),
     ] {
-        let (clock, case) = (restart(before, down, after, true), (before, down, after));
+        let clock = restart(before, down, after, is_reboot);
         assert_eq!(clock.on_own_median(clock.now().wall.0), None, "{case:?}");
-        assert_eq!(
-            (clock.now().wall.0, clock.due_us()),
-            (hour(stamp), Some(hour(stamp))),
-            "{case:?}"
-        );
+        assert_eq!((clock.now().wall.0, clock.due_us()), (hour(0), Some(hour(0))), "{case:?}");
         assert!(clock.gap().is_some(), "{case:?}");
         assert_eq!((clock.median_ahead_s(), clock.trusted_us()), (None, hour(0)));
     }
@@ -104,7 +103,7 @@ fn a_synchronized_clock_is_trusted_even_if_it_precedes_the_last_run() {
 
 #[test]
 fn other_unconfirmed_times_confirm_nothing() {
-    let clock = restart(-72, 5, 0, true);
+    let clock = restart(-72, 5, 0, false);
     clock.on_peer_time(hour(30), true);
     clock.on_peer_time(hour(-1), false);
     clock.on_peer_time(hour(999), false);
