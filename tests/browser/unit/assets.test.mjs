@@ -1,3 +1,5 @@
+// Downloads of catalogs and emoji from slow, silent and failing nodes.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
