@@ -3,6 +3,7 @@
 use std::{assert_matches, fs, time::Duration};
 
 use replicated_log::{CallError, Cause, ErrorKind, Replicated};
+use tokio::time::sleep;
 
 use super::{
     assert_contains, checkpoint,
@@ -136,6 +137,8 @@ async fn a_program_that_replays_old_commands_differently_does_not_open() {
         let node = try_open::<Sloppy<false>>(data).await.unwrap();
         node.call(&Mistake::ChangedRule).await.unwrap();
         if is_killed {
+            // The state enters the running hash with the first command of the next second.
+            sleep(Duration::from_secs(1)).await;
             // The first record may be from before the call.
             for _ in 0..2 {
                 fs::remove_file(&record).unwrap_or_default();
