@@ -154,7 +154,7 @@ pub struct LineageReport {
     pub span: Option<EpochSpan>,
     /// Whether the sender cannot read the epoch that the receiver needs, so that a retry is useless.
     pub is_unknown: bool,
-    /// The sender has not finished its comparison and needs a report in return.
+    /// The sender needs a report in return, because it has not finished its comparison or lacks the greeting.
     pub needs_reply: bool,
     /// An index at which the sender found that the two histories differ.
     pub fork: Option<Index>,

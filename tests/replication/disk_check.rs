@@ -1,7 +1,10 @@
 //! The wait for a majority of the members after a reboot.
 
-use election::{Micros, Mode, NodeId, StoreId, Term, VoterId};
-use replication::{Awaited, Boot, Effect, Input, Message, Role, Watermark, Watermarks};
+use election::{Index, Micros, Mode, NodeId, StoreId, Term, VoterId};
+use replication::{
+    Awaited, Boot, Effect, Input, LINEAGE_LEVEL, LineageReport, Message, Role, Watermark,
+    Watermarks,
+};
 
 use super::{
     disk::voter,
@@ -58,6 +61,30 @@ fn last_voter_leads_only_once_a_majority_has_seen_nothing_newer() {
         assert_eq!(one.replica.checked_watermark(), None);
         greet(&mut one, voter(5));
         assert!(leads(&mut one) && one.replica.checked_watermark().is_some(), "{mode:?}");
+    }
+}
+
+/// A peer with an old configuration takes this node for a guest, and drops the status that names the wait.
+#[test]
+fn lineage_reports_ask_for_a_missing_greeting() {
+    let boot = Boot { level: LINEAGE_LEVEL, ..shrunk(5, 1, Mode::Solo) };
+    let mut one = start(boot, None);
+    let report = LineageReport {
+        commit: Index(0),
+        span: None,
+        is_unknown: true,
+        needs_reply: true,
+        fork: None,
+        serves: false,
+    };
+    for is_missing in [true, false] {
+        let effects = one.receive(2, Message::Lineage(report));
+        let asks = effects.iter().find_map(|effect| {
+            let Effect::Send { message: Message::Lineage(own), .. } = effect else { return None };
+            Some(own.needs_reply)
+        });
+        assert_eq!(asks, Some(is_missing));
+        greet(&mut one, voter(2));
     }
 }
 

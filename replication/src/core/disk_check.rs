@@ -71,6 +71,12 @@ impl Core {
         (awaited.count > 0 && quorum < majority && !is_preferred).then_some(awaited)
     }
 
+    /// Whether this node waits for the peer, whose watermark has not arrived.
+    pub(super) fn awaits_greeting(&self, peer: VoterId) -> bool {
+        self.unchecked.as_ref().is_some_and(|check| !check.witnesses.contains(&peer))
+            && self.awaited().is_some_and(|awaited| awaited.nodes.contains(&peer.node))
+    }
+
     /// The watermark to record for a restart within this boot, if the disk is known to be current. A single node never
     /// waits, so it needs none.
     pub(crate) fn checked_watermark(&self) -> Option<Watermark> {

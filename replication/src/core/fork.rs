@@ -319,11 +319,13 @@ impl Core {
         let before_fork = before_fork.filter(|_| peer.reports_pre_fork_epoch);
         let wanted = peer.commit.into_iter().chain(before_fork).fold(self.commit, Index::min);
         let span = self.log.epoch(wanted).map(|span| span.up_to(self.commit));
+        // A peer that has this node as a guest repeats its greeting only on this request.
+        let needs_reply = peer.comparison == Comparison::Pending || self.awaits_greeting(peer.id);
         let report = LineageReport {
             commit: self.commit,
             span,
             is_unknown: peer.commit.is_some() && !span.is_some_and(|span| span.covers(wanted)),
-            needs_reply: peer.comparison == Comparison::Pending && peer.fork().is_none(),
+            needs_reply: needs_reply && peer.fork().is_none(),
             fork: peer.found_fork,
             serves,
         };

@@ -92,7 +92,7 @@ impl<H: Host> Node<H> {
         if matches!(message, Message::Bind { .. }) {
             self.shared.reports.join_requested(from);
         }
-        // A peer begins every link with a comparison of the histories.
+        // A peer begins every link with a comparison of the histories, and asks again while it awaits the greeting.
         if matches!(message, Message::Lineage(report) if report.needs_reply) {
             self.remove_guest_source(from.node);
             // A guest's link causes no event.

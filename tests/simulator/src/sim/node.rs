@@ -440,7 +440,7 @@ impl Node {
         let status = process.runtime.replica().status();
         format!(
             "node {} is {:?} of term {} under {:?}, last {}, durable {}, commit {}, folded {}, \
-             bound {}",
+             bound {}, awaits {:?}",
             self.id,
             status.role,
             status.term,
@@ -450,6 +450,7 @@ impl Node {
             status.commit,
             process.folded,
             status.bound,
+            process.runtime.replica().awaited(),
         )
     }
 }
