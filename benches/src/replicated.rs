@@ -20,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use tempfile::TempDir;
 
 pub use self::{
@@ -28,7 +28,7 @@ pub use self::{
     load::{Load, Node, serve, wait_for_checkpoints},
 };
 use crate::{
-    files_bytes, is_full_run, memory_bytes,
+    files_bytes, is_full_run, memory_bytes, report_line,
     wal::{Figures, Workload},
     written_bytes,
 };
@@ -43,6 +43,8 @@ pub const COMMAND_BYTES: usize = 256;
 pub const IN_FLIGHT: [usize; 4] = [1, 64, 512, 4_096];
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A busy machine can cause an election, after which a measurement is repeated.
+const ATTEMPTS_MAX: usize = 3;
 
 /// The appends that this many proposals in flight amount to.
 #[must_use]
@@ -188,22 +190,35 @@ impl Cluster {
     }
 
     fn measure(&mut self, at: At, load: Load, command: &str) -> Result<Figures> {
+        for _ in 0..ATTEMPTS_MAX {
+            if let Some(figures) = self.measure_once(at, load, command)? {
+                return Ok(figures);
+            }
+            report_line("an election has interrupted a measurement");
+        }
+        bail!("the cluster does not keep a leader under this load")
+    }
+
+    /// Returns `None` if an election has failed a request.
+    fn measure_once(&mut self, at: At, load: Load, command: &str) -> Result<Option<Figures>> {
         let (leader, nodes) = (self.leader()?, self.processes.len());
         let proposing = if at == At::Leader { leader..leader + 1 } else { 0..nodes };
         let (before, written) = (self.cpu_seconds()?, self.written_bytes());
         for process in &mut self.processes[proposing.clone()] {
             process.send(command)?;
         }
-        let mut sum = Figures::default();
+        let (mut sum, mut is_whole) = (Figures::default(), true);
         for process in &mut self.processes[proposing] {
             let [per_second, p50_us, p99_us, appends] = process.receive()?;
             sum.per_second += per_second.parse::<f64>()?;
             sum.p50_us = sum.p50_us.max(p50_us.parse()?);
             sum.p99_us = sum.p99_us.max(p99_us.parse()?);
             sum.appends += appends.parse::<u64>()?;
+            is_whole &= appends != "0";
         }
         sum.cpu_us = (self.cpu_seconds()? - before) * 1e6 / sum.appends as f64;
-        Ok(sum.with_written((self.written_bytes() - written) / nodes as f64, load.payload_bytes()))
+        let written = (self.written_bytes() - written) / nodes as f64;
+        Ok(is_whole.then(|| sum.with_written(written, load.payload_bytes())))
     }
 
     fn written_bytes(&self) -> f64 {

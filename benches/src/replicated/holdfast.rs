@@ -67,6 +67,11 @@ impl<const SHARES: bool> Node for ReplicatedLog<Sum<SHARES>> {
         status.role == Role::Leader && status.is_available
     }
 
+    fn led_term(&self) -> Option<u64> {
+        let status = self.status();
+        status.leader.map(|_| status.term)
+    }
+
     async fn propose(&self, command: Vec<u8>) -> Result<()> {
         self.propose(command, Pace::Now).await?;
         Ok(())

@@ -34,6 +34,10 @@ const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub trait Node: 'static {
     /// Whether the node is the leader and accepts proposals.
     fn is_leader(&self) -> bool;
+    /// The term, if its leader is known. A system that always returns `None` repeats no measurement after an election.
+    fn led_term(&self) -> Option<u64> {
+        None
+    }
     /// Completes when the command is durable on a majority and applied on this node.
     fn propose(&self, command: Vec<u8>) -> impl Future<Output = Result<()>>;
     /// Proposes several commands in one request.
@@ -156,7 +160,7 @@ fn text(seed: u64, bytes: usize) -> Vec<u8> {
     payload(seed, bytes).into_iter().map(|byte| byte & 0x7f).collect()
 }
 
-/// Opens a node and serves the benchmark's commands until they end.
+/// Opens a node and serves the benchmark's commands until they end. A run that an election has ended reports no requests.
 ///
 /// # Errors
 /// The node fails.
@@ -168,9 +172,14 @@ pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
         let waits = if let Load::Counted(..) = load { 10 } else { 1 + checkpoints };
         let limit = span + TIMEOUT * waits;
         let run = async { timeout(limit, load.run(&node, span, checkpoints)).await };
-        let figures = LocalSet::new()
+        let term = node.led_term();
+        let result = LocalSet::new()
             .block_on(&runtime, run)
-            .context("a response or a checkpoint is missing")??;
+            .context("a response or a checkpoint is missing")?;
+        if result.is_err() && node.led_term() != term {
+            return Ok(vec![0.0; 4]);
+        }
+        let figures = result?;
         Ok(vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64])
     };
     for line in io::stdin().lines() {
