@@ -363,13 +363,6 @@ impl Reports {
         record.map(|(report, _)| report.draining)
     }
 
-    /// Whether the node reports that it waits for this one to confirm its disk.
-    pub fn awaits_me(&self, node: NodeId) -> bool {
-        let nodes = self.nodes();
-        let wait = nodes.get(&node).and_then(PeerRecord::wait);
-        wait.is_some_and(|wait| wait.nodes.contains(&self.me.0))
-    }
-
     /// The peers to report to.
     pub fn connected_peers(&self) -> Vec<VoterId> {
         self.nodes().values().filter_map(|record| record.voter).collect()

@@ -319,7 +319,7 @@ impl Core {
         let before_fork = before_fork.filter(|_| peer.reports_pre_fork_epoch);
         let wanted = peer.commit.into_iter().chain(before_fork).fold(self.commit, Index::min);
         let span = self.log.epoch(wanted).map(|span| span.up_to(self.commit));
-        // A peer that has this node as a guest repeats its greeting only on this request.
+        // A peer repeats a lost greeting only on this request.
         let needs_reply = peer.comparison == Comparison::Pending || self.awaits_greeting(peer.id);
         let report = LineageReport {
             commit: self.commit,

@@ -92,13 +92,11 @@ impl<H: Host> Node<H> {
         if matches!(message, Message::Bind { .. }) {
             self.shared.reports.join_requested(from);
         }
-        // A peer begins every link with a comparison of the histories, and asks again while it awaits the greeting.
+        // A peer asks at the start of every link, also of a guest's, which causes no event here. It asks again while it
+        // awaits the greeting.
         if matches!(message, Message::Lineage(report) if report.needs_reply) {
             self.remove_guest_source(from.node);
-            // A guest's link causes no event.
-            if !self.shared.reports.connected_peers().contains(&from) {
-                self.greet(from);
-            }
+            self.greet(from);
         }
         self.has_leader_contact |= self.view.leader == Some(from.node);
         log_rollback(from.node, &message);

@@ -30,10 +30,6 @@ impl<H: Host> Node<H> {
         if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
             self.shared.clock.on_leader_median(clock_us);
         }
-        // The first greeting may have been lost.
-        if self.shared.reports.awaits_me(from.node) {
-            self.greet(from);
-        }
         if let Some(disk) = disk {
             self.watermarks.merge(from, disk);
         }
