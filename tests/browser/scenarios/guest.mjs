@@ -38,7 +38,7 @@ export async function play(stage) {
   await director.start(leader);
 
   await losesAccess(stage, gina, owner, notification.hash);
-  await adminExtendsAccess(stage, admin, gina);
+  await adminExtendsAccess(stage, admin, gina, owner);
   await hasNoChannelLeft(stage, owner, gina);
 }
 
@@ -239,7 +239,7 @@ async function losesAccess(stage, gina, owner, hash) {
   await seesError(gina, "sign-error", "account_suspended");
 }
 
-async function adminExtendsAccess(stage, admin, gina) {
+async function adminExtendsAccess(stage, admin, gina, owner) {
   await admin.at("open-team").click();
   const row = admin.page.locator('[data-testid="person"][data-user="gina"]');
   await row.getByText("Guest access ended").waitFor();
@@ -252,6 +252,13 @@ async function adminExtendsAccess(stage, admin, gina) {
   await row.getByText("Guest access until").waitFor();
   await inspect(admin, "guest-team");
   await row.getByTestId("set-guest-end").click();
+  const day = new Date(Date.now() + 20 * DAY_MS).toISOString().slice(0, 10);
+  const until = await admin.page.evaluate((it) => new Date(`${it}T12:00`).toISOString(), day);
+  await owner.must("PATCH", "/v1/admin/users/gina", { until });
+  await eventually(
+    "the open form shows the owner's change",
+    async () => (await admin.at("guest-end").inputValue()) === day,
+  );
   await admin.at("guest-end").fill("");
   await admin.at("form-submit").click();
   await row.getByText("Guest access until").waitFor({ state: "detached" });

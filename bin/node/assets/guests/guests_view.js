@@ -43,13 +43,9 @@ export function endOf(day) {
   return day ? new Date(`${day}T23:59`).toISOString() : undefined;
 }
 
-/**
- * @param {App} app
- * @param {string} [until]
- */
-export function endField({ clock }, until) {
-  const [now, end] = [clock.now(), Date.parse(until ?? '')];
-  const range = { min: dayOf(now), max: dayOf(now + DAYS_AHEAD_MAX * DAY_MS), value: end > now && dayOf(end) };
+/** @param {App} app */
+export function endField({ clock }) {
+  const range = { min: dayOf(clock.now()), max: dayOf(clock.now() + DAYS_AHEAD_MAX * DAY_MS) };
   return field(
     t('guest.end.label'),
     input('day', { type: 'date', required: false, 'data-testid': 'guest-end', ...range }),
@@ -60,19 +56,23 @@ export function endField({ clock }, until) {
 /**
  * Sets, changes or removes the end of a guest's access.
  * @param {App} app
- * @param {{name: string, until?: string}} guest
+ * @param {string} name
+ * @param {() => string | undefined} until returns the current end
  * @param {() => unknown} onChange
  * @param {boolean} [unsuspends] whether the same request unsuspends the guest
  */
-export function openGuestEnd(app, { name, until }, onChange, unsuspends = false) {
-  const content = endField(app, until);
+export function openGuestEnd(app, name, until, onChange, unsuspends = false) {
+  const content = endField(app);
   const day = /** @type {HTMLInputElement} */ (content.querySelector('input'));
   const form = {
     title: t('guest.end.title', { name }),
     action: t(unsuspends ? 'team.readmit' : 'channel.save'),
     content: [content],
     fields: { day: textField(day) },
-    current: () => ({ day: day.defaultValue }),
+    current() {
+      const end = Date.parse(until() ?? '');
+      return { day: end > app.clock.now() ? dayOf(end) : '' };
+    },
   };
   openLiveForm(app, form, async (changes) => {
     if (!('day' in changes) && !unsuspends) return;

@@ -207,7 +207,7 @@ class People {
     const has_ended = Date.parse(item.until) <= this.app.clock.now();
     say(parts.until, item.until ? t(has_ended ? 'guest.over' : 'guest.until', { time: time(item.until) }) : '');
     show(parts.end, may_help && item.role === 'guest' && !has_ended);
-    parts.end.onclick = () => openGuestEnd(this.app, item, () => this.load());
+    parts.end.onclick = () => this.openEnd(item, false);
     show(parts.reveal, this.has_email && !item.bot && !item.unclaimed && parts.address.textContent === '');
     show(parts.rename, mayRename(this.app, item));
     show(parts.role, team.maySetRole(item));
@@ -220,7 +220,13 @@ class People {
     parts.leaver.update(item);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
     // A guest whose access has ended can return only with another end date.
-    parts.suspend.onclick = () => (is_suspended && has_ended ? openGuestEnd(this.app, item, () => this.load(), true) : this.suspend(item.name, !is_suspended, item.bot));
+    parts.suspend.onclick = () => (is_suspended && has_ended ? this.openEnd(item, true) : this.suspend(item.name, !is_suspended, item.bot));
+  }
+
+  /** @param {{name: string, until?: string}} guest @param {boolean} unsuspends */
+  openEnd(guest, unsuspends) {
+    const until = () => (this.items.find(({ name }) => name === guest.name) ?? guest).until;
+    openGuestEnd(this.app, guest.name, until, () => this.load(), unsuspends);
   }
 
   async showAddress(name, { address, reveal }) {
