@@ -4,7 +4,7 @@
 // that this window has had already is not offered again.
 
 import { h } from './dom.js';
-import { pageBuild } from './offline/record.js';
+import { pageBuild } from './page_meta.js';
 import { t } from './words.js';
 
 const HAD = 'holdfast-pages';

@@ -2,7 +2,7 @@
 
 import { App } from './app.js';
 import { offerFresh } from './fresh.js';
-import { nodesOfPage } from './connection/assets.js';
+import { nodesOfPage } from './page_meta.js';
 import { watchDate } from './time/midnight.js';
 import { pollUnjoinedChannel } from './channels/unjoined.js';
 import { closePanelsOnBack } from './navigation/back.js';

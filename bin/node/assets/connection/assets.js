@@ -1,18 +1,13 @@
 // Loads the files that the page needs only later. Every node has them.
 
 import { Nodes } from '../nodes.js';
+import { nodesOfPage } from '../page_meta.js';
 import { roundTrip } from './round_trip.js';
 
 /** @typedef {{json: any, build: string}} Asset only the page's own node reveals its build */
 
 /** The next node is asked too if one has not started its response after this time. */
 const RESPONSE_MS = 2_000;
-
-/** The client URLs that the page came with. */
-export function nodesOfPage() {
-  const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
-  return urls.split(' ').filter(Boolean);
-}
 
 /**
  * Requests the URLs in turn, and returns the first complete response. A slow request stays open, because the network
@@ -22,7 +17,7 @@ export function nodesOfPage() {
  * @returns {Promise<Asset>}
  */
 function firstOf([url, ...others], signal) {
-  if (!url || signal.aborted) return Promise.reject(new Error('no node has responded'));
+  if (!url || signal.aborted) return Promise.reject(signal.reason);
   let askNext = () => {};
   const fromOthers = new Promise((resolve) => (askNext = () => resolve(null))).then(() => firstOf(others, signal));
   const timer = setTimeout(askNext, roundTrip.extend(RESPONSE_MS));

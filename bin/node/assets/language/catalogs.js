@@ -4,7 +4,7 @@
 // That catalog is stored in the browser, so that the page starts at once, and without a network.
 
 import { downloadAsset } from '../connection/assets.js';
-import { pageBuild } from '../offline/record.js';
+import { languageNames, pageBuild } from '../page_meta.js';
 import { fits, language, speak } from '../words.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -16,11 +16,6 @@ const STORED_CATALOG = 'holdfast-catalog';
 /** After this time, the page starts in English. */
 const LOAD_TIMEOUT_MS = 5_000;
 const RETRY_MS = 5_000;
-
-/** Each language's name in that language, by its code. @returns {Record<string, string>} */
-export function languageNames() {
-  return JSON.parse(document.querySelector('meta[name="holdfast-languages"]')?.getAttribute('content') ?? '');
-}
 
 /**
  * Returns the code of the first wanted language that has a catalog, whatever its region, or else English.

@@ -1,6 +1,7 @@
 // What a snapshot contains, and how it fills the page.
 
 import { isDirect } from '../messages/conversation.js';
+import { pageBuild } from '../page_meta.js';
 
 /** The conversations in the list, those that have messages, and the messages of each. */
 export const LISTED_MAX = 1_000;
@@ -31,10 +32,6 @@ export const KEPT_MESSAGES_MAX = 50;
  * @property {Map<string, string>} names display names
  * @property {Map<string, string>} preferences
  */
-
-export function pageBuild() {
-  return globalThis.document?.querySelector('meta[name="holdfast-page"]')?.getAttribute('content') ?? '';
-}
 
 /**
  * Whether a snapshot may be shown. One from the future shows that the clock was set back, so its age is unknown.

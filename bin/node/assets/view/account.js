@@ -3,7 +3,8 @@
 import { h, icon, reconcile, say, show } from '../dom.js';
 import { visible } from '../text.js';
 import { language, locale, t } from '../words.js';
-import { PREFERENCE, languageNames } from '../language/catalogs.js';
+import { PREFERENCE } from '../language/catalogs.js';
+import { languageNames } from '../page_meta.js';
 import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
 import { HoldNote } from '../admin/legal_hold.js';
