@@ -233,6 +233,22 @@ async function lists(stage, { ann, api }) {
   await ann.confirm();
   await last.getByText("suspended").first().waitFor();
 
+  const row = ann.page.locator('[data-testid="person"][data-user="person100"]');
+  const hasRole = (value) => eventually(value, async () => (await row.getByTestId("role").inputValue()) === value);
+  await api.must("PATCH", "/v1/admin/users/person100", { role: "admin" });
+  await hasRole("admin");
+  await refuse(ann, async () => {
+    await row.getByTestId("role").selectOption("member");
+    await ann.confirm();
+    await row.getByTestId("role-error").getByText(/./).waitFor();
+  });
+  await hasRole("admin");
+  await inspect(ann, "form-role");
+  await row.getByTestId("role").selectOption("member");
+  await ann.confirm();
+  await row.getByTestId("role-done").getByText(/./).waitFor();
+  await hasRole("member");
+
   await times(55, (number) => api.must("POST", "/v1/channels", { name: `more-${100 + number}` }));
   await navigate(ann, "#/channels");
   const rows = ann.at("channel-row");

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { text as readText } from "node:stream/consumers";
 
+import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
 
 const ALERT = {
@@ -41,7 +42,7 @@ export async function play(stage) {
     await owner.must("POST", "/v1/channels/ops/invites", { user: "deployer" });
     await slashCommands(ann, owner, receiver);
     await botTags(ann);
-    await manageBot(ann, owner);
+    await manageBot(ann, owner, receiver);
   } finally {
     receiver.server.closeAllConnections();
     receiver.server.close();
@@ -215,11 +216,16 @@ async function botTags(ann) {
   for (const action of ["role", "reset-password"]) assert.equal(await row.getByTestId(action).isVisible(), false);
 }
 
-async function manageBot(ann, owner) {
+async function manageBot(ann, owner, receiver) {
   const bot = botPanel(ann, "deployer");
   await ann.at("team-integrations").click();
   await bot.getByTestId("webhook").getByText("HTTP 503").waitFor();
   for (const label of ["Pause", "Resume"]) await bot.getByRole("button", { name: label }).click();
+  await bot.getByTestId("webhook-edit").click();
+  await owner.must("PUT", "/v1/bots/deployer/webhook", { url: `${receiver.url}/events`, on: "word:land" });
+  const word = ann.at("form-dialog").locator('[name="word"]');
+  await eventually("the open form shows the new trigger", async () => (await word.inputValue()) === "land");
+  await ann.page.keyboard.press("Escape");
   await bot.getByTestId("bot-suspend").click();
   await ann.confirm();
   await bot.getByRole("button", { name: "Unsuspend" }).click();

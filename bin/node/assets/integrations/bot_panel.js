@@ -10,6 +10,7 @@ import { avatar } from '../view/avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm, inform } from '../view/dialogs.js';
 import { button, field, input, openForm, select, showRows, showSecrets } from '../ui/forms.js';
+import { openLiveForm, textField } from '../ui/live_form.js';
 import { refuseDuringHold } from '../admin/legal_hold.js';
 import { problemLine, showProblem } from '../admin/problems.js';
 import { time } from '../view/invite.js';
@@ -250,30 +251,33 @@ export class BotPanel {
   }
 
   openWebhookForm() {
-    const current = this.bot.webhook?.on ?? 'mention';
-    const hasWord = current.startsWith(WORD_PREFIX);
     const trigger = select(
       'on',
       ['mention', 'word', 'all'].map((on) => [on, t(`webhook.on.${on}`)]),
-      hasWord ? 'word' : current,
     );
-    const wordInput = input('word', { value: hasWord ? current.slice(WORD_PREFIX.length) : '' });
+    const [url, wordInput] = [input('url', { type: 'url' }), input('word')];
     const wordField = field(t('webhook.word'), wordInput);
     const showWord = () => {
       wordInput.disabled = trigger.value !== 'word';
       show(wordField, !wordInput.disabled);
     };
     trigger.addEventListener('change', showWord);
-    showWord();
-    const fields = [
-      field(t('webhook.url'), input('url', { type: 'url' }), t('webhook.url.text')),
-      field(t('webhook.trigger'), trigger),
-      wordField,
-    ];
-    openForm({ title: t('webhook.title'), action: t('integrations.save') }, fields, async ({ url, on, word }) => {
+    const write = (/** @type {unknown} */ on) => ((trigger.value = String(on)), showWord());
+    const form = {
+      title: t('webhook.title'),
+      action: t('integrations.save'),
+      content: [field(t('webhook.url'), url, t('webhook.url.text')), field(t('webhook.trigger'), trigger), wordField],
+      fields: { on: { read: () => trigger.value, write }, word: textField(wordInput) },
+      current: () => {
+        const on = this.bot.webhook?.on ?? 'mention';
+        return on.startsWith(WORD_PREFIX) ? { on: 'word', word: on.slice(WORD_PREFIX.length) } : { on, word: '' };
+      },
+    };
+    // A webhook is replaced as a whole, and no node reveals its URL.
+    openLiveForm(this.app, form, async () => {
       const { secret } = await this.app.api.call('PUT', `/v1/bots/${this.bot.name}/webhook`, {
-        url,
-        on: on === 'word' ? WORD_PREFIX + word : on,
+        url: url.value.trim(),
+        on: trigger.value === 'word' ? WORD_PREFIX + wordInput.value.trim() : trigger.value,
       });
       this.reload();
       return [{ label: t('webhook.secret'), value: secret }];

@@ -78,6 +78,7 @@ export class Integrations {
         app.get('/v1/commands'),
       ]);
       if (version === this.version) this.draw(hooks.items, bots.items, tokens, commands.items);
+      app.tell();
     } catch (error) {
       if (version === this.version && !isPoll) app.toast(error);
     }

@@ -173,7 +173,7 @@ export class Setting extends LiveForm {
  * Like `openForm`, for values that another device can change while the dialog is open.
  * @param {import('../app.js').App} app
  * @param {Parameters<typeof openForm>[0] & {content: HTMLElement[], fields: Record<string, Field>, current: () => Values}} form
- * @param {(changes: Values) => Promise<void>} save is also called without changes
+ * @param {(changes: Values) => ReturnType<Parameters<typeof openForm>[2]>} save is also called without changes
  */
 export function openLiveForm(app, form, save) {
   const edits = new Edits(form.fields);

@@ -17,6 +17,7 @@ import { offerToLeaveHidden, problemLine, showProblem } from '../admin/problems.
 import { mayRename, openRename } from '../admin/rename_user.js';
 import { LeaverControls, confirmSuspension } from '../admin/offboarding.js';
 import { TeamExport } from '../admin/team_export.js';
+import { LiveForm, textField } from '../ui/live_form.js';
 import { UsagePanel } from '../admin/usage.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from '../sign_in/two_factor.js';
@@ -161,7 +162,11 @@ class People {
 
   make({ name, bot }) {
     const { app } = this;
+    const role = h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }) }, ...ROLES.map((value) => h('option', { value }, t(`role.${value}`))));
+    const form = new LiveForm('role', { role: textField(role) }, (change) => this.give(name, change.role));
     const parts = {
+      role,
+      form,
       name: h('bdi', { 'data-profile': name }),
       note: h('small', { class: 'muted' }),
       until: h('small', { class: 'muted', 'data-testid': 'person-until' }),
@@ -171,7 +176,6 @@ class People {
       reveal: h('button', { type: 'button', class: 'link', 'data-testid': 'show-email', onclick: () => this.showAddress(name, parts) }, t('email.show')),
       rename: h('button', { type: 'button', class: 'link', 'data-testid': 'rename-user', onclick: () => openRename(app, name, () => this.load()) }, t('rename.title')),
       end: h('button', { type: 'button', 'data-testid': 'set-guest-end' }, t('guest.end')),
-      role: h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }), onchange: ({ target }) => this.give(name, target) }),
       badge: h('small', { class: 'badge' }),
       reset: h('button', { type: 'button', 'data-testid': 'reset-password', onclick: () => (app.team.receivesResetLinks ? this.reset(name) : this.mailReset(name)) }, t('team.reset')),
       claim: h('button', { type: 'button', 'data-testid': 'claim-link', onclick: () => openClaimLink(app, name) }, t('claim.link')),
@@ -179,13 +183,12 @@ class People {
       suspend: h('button', { type: 'button', 'data-testid': 'suspend' }),
       leaver: new LeaverControls(app, name, () => this.load()),
     };
-    parts.role.append(...ROLES.map((role) => h('option', { value: role }, t(`role.${role}`))));
     const row = h(
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.leaver.note, parts.problem, parts.hidden, parts.address, parts.reveal, parts.rename),
-      h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend, parts.leaver.offboard, parts.leaver.remove),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.leaver.note, parts.problem, parts.hidden, parts.address, parts.reveal, parts.rename, form.result),
+      h('div', { class: 'push acts', ...form.onChange }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend, parts.leaver.offboard, parts.leaver.remove),
     );
     row.parts = parts;
     return row;
@@ -199,7 +202,7 @@ class People {
     say(parts.name, visible(item.display_name || item.name));
     say(parts.note, [`@${item.name}`, is_suspended && t('team.suspended'), item.unclaimed && t('claim.unclaimed')].filter(Boolean).join(' \u00b7 '));
     say(parts.badge, t(`role.${item.role}`));
-    parts.role.value = item.role;
+    parts.form.draw({ role: item.role });
     showProblem(parts.problem, item.problem, item.recheck_error);
     say(parts.hidden, t('hidden.count', { n: item.hidden_channels ?? 0 }));
     show(parts.hidden, item.hidden_channels > 0);
@@ -245,10 +248,11 @@ class People {
     await this.load();
   }
 
-  async give(name, { value }) {
-    const ask = { title: t('team.role.ask', { name, role: t(`role.${value}`) }), text: t(`team.role.${value}`), act: t('team.role.act') };
-    if (await confirm(ask)) await this.act(async () => offerToLeaveHidden(this.app, await this.app.team.change(name, { role: value })));
-    else this.draw();
+  async give(name, role) {
+    const ask = { title: t('team.role.ask', { name, role: t(`role.${role}`) }), text: t(`team.role.${role}`), act: t('team.role.act') };
+    if (!(await confirm(ask))) return false;
+    await offerToLeaveHidden(this.app, await this.app.team.change(name, { role }));
+    await this.load();
   }
 
   async suspend(name, suspended, isBot) {
