@@ -113,9 +113,9 @@ async fn a_fast_clock_does_nothing_early_and_ends_no_access() {
 async fn peers_that_confirm_the_later_reading_expire_nothing_that_was_stamped_meanwhile() {
     let mut team = start("+7d").await;
     team.leave_node_3_alone().await;
-    // The node returns on day 8 with a corrected clock. With its old offset, it would be day 5.
+    // The node returns on day 8 with a corrected clock. It cannot know that, and continues from its last run.
     team.restart(3, "+8d").await;
-    assert_eq!(days_ahead(&team.add_content("meanwhile").await), 5);
+    assert_eq!(days_ahead(&team.add_content("meanwhile").await), 4);
     team.restart(2, "+8d").await;
     team.await_day(8).await;
     team.restart(1, "+8d").await;
