@@ -173,7 +173,7 @@ async function looksAfter(ann, ben, cleo) {
   await ann.at("channel-rename").fill("lobby");
   await ann.at("channel-retopic").fill("Come in");
   await ann.at("channel-save").click();
-  await ann.page.getByText("Saved.").waitFor();
+  await ann.at("channel-done").getByText("Saved.").waitFor();
   await ann.at("channel-retention").selectOption("2592000");
   await ann.confirm();
   await eventually("the change waits for the undo period", () => ann.at("channel-retention").inputValue().then((time) => time === "forever"));
