@@ -11,8 +11,18 @@ use serde_json::Value;
 
 use super::{all_sources, root, tables};
 
-/// The tiers that need an idle machine, or do not fit into the time of `.ci/run`.
-const SLOW_TIERS: [&str; 6] = ["benchmarks", "long", "portable", "redb", "slow-links", "transport"];
+/// The tiers that need an idle machine, or do not fit whole into the time of `.ci/run`.
+const SLOW_TIERS: [&str; 9] = [
+    "benchmarks",
+    "browser",
+    "cluster",
+    "long",
+    "portable",
+    "redb",
+    "root",
+    "slow-links",
+    "transport",
+];
 
 fn cargo(arguments: &str) -> String {
     let mut cargo = Command::new(env!("CARGO"));
