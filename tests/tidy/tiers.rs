@@ -12,10 +12,11 @@ use serde_json::Value;
 use super::{all_sources, root, tables};
 
 /// The tiers that need an idle machine, or do not fit whole into the time of `.ci/run`.
-const SLOW_TIERS: [&str; 9] = [
+const SLOW_TIERS: [&str; 10] = [
     "benchmarks",
     "browser",
     "cluster",
+    "external",
     "long",
     "portable",
     "redb",
