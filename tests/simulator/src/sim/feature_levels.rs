@@ -87,11 +87,13 @@ impl World {
             self.rng.chance(self.mix.upgrade_per_mille)
         };
         let is_older = !self.is_healed && self.rng.chance(self.mix.downgrade_per_mille);
+        // The duties are those of this release, which do nothing below its floor.
+        let oldest = if self.duties.is_some() { machine::FLOOR_LEVEL } else { LINEAGE_LEVEL };
         let build = &mut self.node_mut(id).build;
         if is_newer {
             *build = newest.min(*build + 1);
         } else if is_older {
-            *build = LINEAGE_LEVEL.max(*build - 1);
+            *build = oldest.max(*build - 1);
         }
     }
 
