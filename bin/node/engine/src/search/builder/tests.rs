@@ -2,8 +2,6 @@
 
 mod scan;
 
-use std::assert_matches;
-
 use chat::{
     AccountId, Action, Body, ChunkPosition, Command, FileAction, FileChunk, FileId, ImageAction,
     MessageId, NewFile, Register, RequestId, SessionId, State, Target,
@@ -221,7 +219,7 @@ fn failed_segment_write_leaves_no_file() {
     let mut builder = opened(sources);
     let first = dir.path().join(DIRECTORY).join(format!("1.{EXTENSION}"));
     std::os::unix::fs::symlink("/dev/full", first).unwrap();
-    assert_matches!(builder.work(), Err(BuildError::Disk(_)));
+    std::assert_matches!(builder.work(), Err(BuildError::Disk(_)));
     assert_eq!(files(&dir).len(), 0);
 }
 
