@@ -124,9 +124,12 @@ impl World {
         true
     }
 
-    /// Stands in for the daily checkpoint, at which a flip is found.
+    /// Stands in for the daily checkpoint, at which a flip is found. A node outside the cluster gets no checkpoint, so
+    /// requests for its sake would never end.
     pub(super) fn request_checkpoint_after_flip(&mut self) -> Checked {
-        let is_unnoticed = |node: &Node| node.flipped_after().is_some() && node.is_idle();
+        let is_unnoticed = |node: &Node| {
+            node.flipped_after().is_some() && node.is_idle() && self.must_converge(node)
+        };
         match self.leader().filter(|_| self.nodes.values().any(is_unnoticed)) {
             Some(leader) => self.request(leader, Request::Checkpoint),
             None => Ok(()),
