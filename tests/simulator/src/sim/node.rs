@@ -440,7 +440,7 @@ impl Node {
         let status = process.runtime.replica().status();
         format!(
             "node {} is {:?} of term {} under {:?}, last {}, durable {}, commit {}, folded {}, \
-             bound {}, awaits {:?}",
+             bound {}, awaits {:?}, flipped after {:?}, disputed {}",
             self.id,
             status.role,
             status.term,
@@ -451,6 +451,8 @@ impl Node {
             process.folded,
             status.bound,
             process.runtime.replica().awaited(),
+            process.flipped_after,
+            process.runtime.shared.history.is_disputed(),
         )
     }
 }
