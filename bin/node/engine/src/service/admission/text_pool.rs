@@ -8,6 +8,7 @@
 //! - accounts take turns, however many jobs each has waiting.
 
 use std::{
+    any::Any,
     future::pending,
     num::NonZeroUsize,
     panic::resume_unwind,
@@ -141,11 +142,20 @@ impl TextShare {
     }
 }
 
-/// The thread holds the turn, because it continues when a client disconnects.
+/// Erases the job's type, because tokio compiles about 60 functions for each type of task.
 async fn on_thread<T: Send + 'static>(
     turn: FairGuard,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> T {
+    let result = run_job(turn, Box::new(|| Box::new(work()))).await;
+    *result.downcast().expect("a job returns its own type")
+}
+
+/// The thread holds the turn, because it continues when a client disconnects.
+async fn run_job(
+    turn: FairGuard,
+    work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+) -> Box<dyn Any + Send> {
     let job = spawn_blocking(move || {
         let _turn = turn;
         work()
