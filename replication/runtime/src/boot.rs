@@ -206,11 +206,7 @@ impl<S: StateMachine> Loaded<S> {
                 term: Term(recovery.hard_state.term),
                 voted_for: recovery.hard_state.voted_for.map(vote),
             },
-            bindings: recovery
-                .bindings
-                .iter()
-                .map(|(node, store)| (NodeId(*node), StoreId(*store)))
-                .collect(),
+            bindings: recovery.bindings.iter().map(binding).collect(),
             joined: setup.joined,
             first: Index(recovery.first_index),
             commit: self.start.at.index,
@@ -314,6 +310,10 @@ fn newest_stamp_us(log: &wal::Reader) -> Option<u64> {
     let mut entries = indexes.filter_map(|index| log.entry(index).ok().flatten());
     let command = entries.find(|entry| entry.kind == EntryKind::Command)?;
     split_stamp(&command.payload).map(|(stamp_us, _)| stamp_us)
+}
+
+const fn binding((node, store): (&u64, &u128)) -> (NodeId, StoreId) {
+    (NodeId(*node), StoreId(*store))
 }
 
 #[cfg(test)]

@@ -95,6 +95,8 @@ pub(crate) fn with_chunks<T>(
         }
         written.err().filter(|_| is_wanted)
     };
+    // Boxed, so that the code that spawns a thread is not compiled again for each caller and state machine.
+    let encode: Box<dyn FnOnce() -> Option<wal::Error> + Send> = Box::new(encode);
     thread::scope(|scope| {
         let (encoder, consumed) = (scope.spawn(encode), consume(chunks.into_iter()));
         let failure = encoder.join().unwrap_or_else(|panic| resume_unwind(panic));

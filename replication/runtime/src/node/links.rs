@@ -58,7 +58,8 @@ impl<H: Host> Node<H> {
     /// few heartbeats.
     pub(super) fn measure_links(&mut self, status: &Status) -> LinksReport {
         let (now, config) = (self.shared.clock.monotonic(), &status.config);
-        self.links.meter.advance(now, |node| config.member(node).is_some());
+        let is_member: &dyn Fn(NodeId) -> bool = &|node| config.member(node).is_some();
+        self.links.meter.advance(now, is_member);
         let members = config.voters.iter().chain(&config.learners).chain(&config.known);
         let peers = members.map(|member| member.node).filter(|node| *node != status.me.node);
         let links = peers.map(|peer| (peer.0, self.measure_link(peer))).collect();

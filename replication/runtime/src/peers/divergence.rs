@@ -35,7 +35,7 @@ impl PeerHashes {
     }
 
     /// Compares the hashes up to `applied`. `own` returns this node's hash at an index, if it has one.
-    pub(super) fn compare(&mut self, applied: u64, own: impl Fn(u64) -> Option<u64>) {
+    pub(super) fn compare(&mut self, applied: u64, own: &dyn Fn(u64) -> Option<u64>) {
         for (index, hash) in self.pending.extract_if(..=applied, |_, _| true) {
             if index >= self.compared
                 && let Some(own) = own(index)
@@ -111,7 +111,7 @@ mod tests {
         let mut peer = PeerHashes::default();
         for &(applied, hash) in reported {
             peer.record(&Report { applied, hash, hash_sample: (1, 1), ..Report::default() });
-            peer.compare(100, Some);
+            peer.compare(100, &Some);
         }
         peer
     }
@@ -144,7 +144,7 @@ mod tests {
             });
         }
         assert_eq!(peer.pending.len(), PENDING_MAX);
-        peer.compare(50_000, |index| index.is_multiple_of(1_024).then_some(1));
+        peer.compare(50_000, &|index| index.is_multiple_of(1_024).then_some(1));
         assert_eq!(peer.differs_from, Some(1_024));
     }
 

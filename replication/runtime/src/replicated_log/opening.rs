@@ -71,10 +71,10 @@ impl<S: StateMachine> Opening<S> {
         let mut nodes = NODES.lock().unwrap_or_else(PoisonError::into_inner);
         nodes.retain(|node| node.ending.has_changed().is_ok());
         nodes.push(Registered { directory, close: close.downgrade(), ending: ending.clone() });
+        // Boxed, so that the code that spawns a thread is not compiled again for each state machine.
+        let run: Box<dyn FnOnce() + Send> = Box::new(move || supervisor.run(closing));
         let thread = thread::Builder::new().name("replicated-log".to_owned());
-        thread
-            .spawn(move || supervisor.run(closing))
-            .map_err(|error| Error::of(StartError::Thread(error)))?;
+        thread.spawn(run).map_err(|error| Error::of(StartError::Thread(error)))?;
         Ok(Self { stages, loaded: None, close, ending })
     }
 

@@ -2,12 +2,14 @@
 
 use std::{pin::pin, time::Duration};
 
+use replication::Watermarks;
 use tokio::{
     task::{spawn_blocking, yield_now},
     time::{Instant, sleep, sleep_until},
 };
+use wal::Writer;
 
-use super::{host::ThreadHost, system_time::time_until};
+use super::{host::ThreadHost, system_time::time_until, watermark_writer::WatermarkWriter};
 use crate::{
     StateMachine,
     clock::Clock,
@@ -32,6 +34,14 @@ pub(super) async fn run<S: StateMachine>(
         return Err(error);
     }
     let (ThreadHost { writer, watermarks: file, .. }, watermarks) = node.close();
+    close(writer, file, watermarks).await
+}
+
+async fn close(
+    writer: Writer,
+    file: WatermarkWriter,
+    watermarks: Watermarks,
+) -> Result<(), CoreError> {
     let closed = spawn_blocking(move || {
         file.close(watermarks);
         writer.stop()

@@ -11,7 +11,8 @@ use super::{
 };
 use crate::{
     StateMachine,
-    archiver::{Archiver, ResyncPeers},
+    archiver::{Archiver, ArchiverHost, ResyncPeers},
+    boot::Disk,
     clock::Clock,
     error::{CoreError, StartError},
     history::History,
@@ -36,6 +37,15 @@ pub(crate) async fn resync<S: StateMachine>(
     setup: Arc<Setup>,
     deployment: Deployment,
 ) -> Result<(), StartError> {
+    transfer(setup, deployment, Archiver::resync::<S>).await
+}
+
+/// Not generic, so that it is compiled once for all state machines.
+async fn transfer(
+    setup: Arc<Setup>,
+    deployment: Deployment,
+    archiver: fn(&Setup, Disk, ResyncPeers, Box<dyn ArchiverHost>) -> Archiver,
+) -> Result<(), StartError> {
     let disk = Opened::new(Arc::clone(&setup), deployment.clone())?.disk;
     wait_until_free(deployment.listen).await;
     let (transport, mut events) =
@@ -46,7 +56,7 @@ pub(crate) async fn resync<S: StateMachine>(
     let mut transfer = spawn_blocking(move || {
         let (history, host) =
             (own.history.clone(), Box::new(Surroundings { transport, disk: None }));
-        run_archiver(Archiver::resync::<S>(&setup, disk, own, host), &history, &clock, None)
+        run_archiver(archiver(&setup, disk, own, host), &history, &clock, None)
     });
     let ended = loop {
         tokio::select! {

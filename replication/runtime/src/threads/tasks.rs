@@ -1,6 +1,8 @@
 //! The node's task, and the threads of the applier and the archiver.
+//!
+//! Their work is boxed, so that the code that spawns it is compiled once, and not again for each state machine.
 
-use std::{io, sync::Arc, thread};
+use std::{io, pin::Pin, sync::Arc, thread};
 
 use election::{NodeId, VoterId};
 use replication::{Lane, TransferRequest, codec::Packet, quic::Transport};
@@ -61,16 +63,10 @@ impl Tasks {
             run_archiver(archiver, &shared.history, &shared.clock, Some(&purger))
         };
         let threads = [
-            spawn("fold", sender.clone(), move || applier.run().map(|()| false))?,
-            spawn("history", sender.clone(), archive)?,
+            spawn("fold", sender.clone(), Box::new(move || applier.run().map(|()| false)))?,
+            spawn("history", sender.clone(), Box::new(archive))?,
         ];
-        let node = tokio::spawn(async move {
-            let _guard = AbortOnPanic;
-            if let Err(error) = event_loop::run(node, &clock).await {
-                // The receiver is gone during shutdown.
-                drop(sender.try_send(Ended::Failed(error)));
-            }
-        });
+        let node = spawn_node(sender, Box::pin(async move { event_loop::run(node, &clock).await }));
         Ok(Self { node, threads, ended })
     }
 
@@ -151,11 +147,24 @@ impl Drop for AbortOnPanic {
     }
 }
 
+fn spawn_node(
+    ended: mpsc::Sender<Ended>,
+    work: Pin<Box<dyn Future<Output = Result<(), CoreError>> + Send>>,
+) -> JoinHandle<()> {
+    tokio::spawn(async move {
+        let _guard = AbortOnPanic;
+        if let Err(error) = work.await {
+            // The receiver is gone during shutdown.
+            drop(ended.try_send(Ended::Failed(error)));
+        }
+    })
+}
+
 /// Spawns a thread whose `work` returns whether the node must restart.
 fn spawn(
     name: &str,
     ended: mpsc::Sender<Ended>,
-    work: impl FnOnce() -> Result<bool, StateError> + Send + 'static,
+    work: Box<dyn FnOnce() -> Result<bool, StateError> + Send>,
 ) -> io::Result<thread::JoinHandle<()>> {
     thread::Builder::new().name(name.to_owned()).spawn(move || {
         let _guard = AbortOnPanic;
